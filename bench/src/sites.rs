@@ -15,7 +15,7 @@ use clap::Args;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use orana::Application;
-use orana_api::accounts::{AddToken, SetUp};
+use orana_api::accounts::{AddServiceAccount, Role, SetUp};
 use orana_api::client::{ApiClient, HttpSettings};
 use orana_api::instances::InstanceRequest;
 use orana_api::sites::{AddSite, LinkState, ListSites, RemoveSite};
@@ -154,9 +154,10 @@ impl SitePair {
     async fn start(delay: Duration) -> Result<SitePair> {
         let east = MeasuredSite::start("east").await?;
         let west = MeasuredSite::start("west").await?;
-        let reader = AddToken {
+        let reader = AddServiceAccount {
             name: "east".to_owned(),
-            ..AddToken::default()
+            role: Some(Role::Reader),
+            ..AddServiceAccount::default()
         };
         Ok(SitePair {
             token: west.api.send(&reader).await?.token,

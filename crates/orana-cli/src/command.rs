@@ -3,6 +3,7 @@
 mod accounts;
 mod api;
 mod applications;
+mod auth;
 mod backup;
 mod call;
 mod capacity;
@@ -29,6 +30,7 @@ mod registries;
 mod restore;
 mod rule;
 pub(crate) mod server;
+mod service_account;
 mod services;
 mod shell;
 mod site_policy;
@@ -161,9 +163,11 @@ commands! {
         /// Manage users
         #[command(visible_alias = "users")]
         User(accounts::UsersCommand),
-        /// Manage API tokens
-        #[command(visible_alias = "tokens")]
-        Token(accounts::TokensCommand),
+        /// Manage the accounts of applications and scripts, and rotate their tokens
+        #[command(visible_alias = "service-accounts")]
+        ServiceAccount(service_account::ServiceAccountCommand),
+        /// Check what an account may do
+        Auth(auth::AuthCommand),
         /// Create TLS certificates for members and clients
         #[command(subcommand, visible_alias = "certificates")]
         Certificate(certificates::CertificateCommand),

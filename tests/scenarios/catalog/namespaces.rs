@@ -106,7 +106,7 @@ fn an_account_sees_the_empty_namespace_that_it_is_granted_and_changes_none() {
             root.expect(201, "POST /v1/namespaces", json!({"id": id}))?;
         }
         let account = json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]});
-        let team = root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]);
+        let team = root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]);
         let seen = &team.get("namespaces?brief")?["namespaces"];
         ensure!(seen[0]["id"] == "dev" && seen[1].is_null(), "{seen}");
         for line in [

@@ -108,7 +108,7 @@ fn a_dump_cannot_write_or_create_namespaces_outside_the_scope_of_its_account() {
         let (mut cluster, api) = start(scenario, &[])?;
         let root = api.set_up(&cluster.members.server(0).data())?;
         let account = json!({"name": "team", "role": "operator", "scopes": ["namespace:public"]});
-        let team = root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]);
+        let team = root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]);
         let import = |status, dump: &str, all_namespaces: bool| {
             let archive = BASE64_STANDARD.encode(dump);
             let request = json!({"namespace": "public", "all_namespaces": all_namespaces, "archive": archive});

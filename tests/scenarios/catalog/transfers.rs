@@ -170,8 +170,9 @@ fn viewers_compare_and_plan_without_secrets_and_export_nothing() {
     run_scenario("transfers-viewer", 0, |scenario| {
         let (mut cluster, api) = start(scenario)?;
         let root = api.set_up(&cluster.members.server(0).data())?;
-        let token =
-            |account| Ok::<_, anyhow::Error>(root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]));
+        let token = |account| {
+            Ok::<_, anyhow::Error>(root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]))
+        };
         let viewer = token(json!({"name": "viewer", "role": "viewer"}))?;
         let compare = "transfers/compare?namespace=public&with=dev";
         let states = json!([

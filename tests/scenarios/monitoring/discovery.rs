@@ -89,7 +89,7 @@ fn register_applications(server: &SecuredCluster) -> Result<RawClient> {
 
 fn viewer(server: &SecuredCluster, name: &str, scopes: &[&str]) -> Result<AdminClient> {
     let fields = json!({"name": name, "role": "viewer", "scopes": scopes});
-    let token = server.root.expect(201, "POST /v1/tokens", fields)?;
+    let token = server.root.expect(201, "POST /v1/service-accounts", fields)?;
     Ok(server.root.with_bearer(&token["token"]))
 }
 

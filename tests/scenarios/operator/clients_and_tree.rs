@@ -266,7 +266,11 @@ fn the_tree_has_pages_owners_and_watchers_and_keeps_secrets() {
             "{vault}"
         );
         let token = |name: &str, scopes: &[&str]| {
-            let token = root.expect(201, "POST /v1/tokens", json!({"name": name, "scopes": scopes}))?;
+            let token = root.expect(
+                201,
+                "POST /v1/service-accounts",
+                json!({"name": name, "scopes": scopes}),
+            )?;
             anyhow::Ok(api.with_bearer(&token["token"]))
         };
         let viewer = token("viewer", &[])?;

@@ -79,12 +79,22 @@ fn a_masked_text_is_not_published_without_a_question() {
         let file = scenario.dir().join("text");
         std::fs::write(&file, masked.as_str().context("nothing is masked")?)?;
         let put = format!("config put G/pay.properties --file {}", file.display());
-        ensure_outcome(&api, &put, 1, "line 2 of `pay.properties` has the mask")?;
+        ensure_outcome(&api, &put, 2, "line 2 of `pay.properties` has the mask")?;
         ensure_fields(&api.get(CONFIG)?, json!({"content": "a=1\npassword=sesame\n"}))?;
 
+        ensure_outcome(
+            &api,
+            &format!("{put} --yes"),
+            2,
+            "line 2 of `pay.properties` has the mask",
+        )?;
+
+        // A new line that only looks masked replaces no secret.
+        std::fs::write(&file, "a=1\nbanner=******\n")?;
+        ensure_outcome(&api, &put, 1, "line 2 of `pay.properties` has the mask")?;
         api.command(&format!("{put} --yes"))?;
         ensure_outcome(&api, "config get G/pay.properties", 0, "do not publish this content")?;
-        std::fs::write(&file, "a=2\npassword=******\n")?;
+        std::fs::write(&file, "a=2\nbanner=******\n")?;
         api.command(&put).map(drop)
     });
 }

@@ -196,7 +196,8 @@ fn listeners_and_old_versions_need_the_role_and_the_pattern() {
         let root = AdminClient::new(cluster.ports[0].http).set_up(&cluster.members.server(0).data())?;
         root.expect(201, &format!("PUT /v1/{CONFIG}?if_none_match=*"), "password: first")?;
         root.expect(200, &format!("DELETE /v1/{CONFIG}"), "")?;
-        let token = |account| anyhow::Ok(root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]));
+        let token =
+            |account| anyhow::Ok(root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]));
         let viewer = token(json!({"name": "viewer", "role": "viewer"}))?;
         let team = token(json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]}))?;
 

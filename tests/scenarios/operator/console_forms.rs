@@ -66,15 +66,31 @@ fn an_operator_logs_in_and_makes_changes_with_forms() {
 fn check_accounts(browser: &mut Browser) -> Result<()> {
     let token = [("name", "ci"), ("role", "viewer"), ("for", "90d")];
     browser
-        .submit("/access/new-token", "confirm", &token)?
-        .shows(&["Copy the token ci now"])?;
+        .submit("/access/new-service-account", "confirm", &token)?
+        .shows(&["Copy the new token of ci now"])?;
     browser
-        .submit("/access/tokens/ci/remove", "", &[])?
+        .submit("/access/service-accounts/ci/remove", "", &[])?
         .shows(&["This cannot be undone"])?;
-    browser.open("/access/tokens")?.shows(&["In 89 days"])?;
+    browser.open("/access/service-accounts")?.shows(&["In 89 days"])?;
+    let bindings = [
+        ("role", "viewer"),
+        ("role1", "operator"),
+        ("scopes1", "namespace:test"),
+        ("role2", ""),
+    ];
     browser
-        .submit("/access/tokens/ci/remove", "confirm", &[])?
-        .shows(&["No tokens yet"])?;
+        .submit("/access/service-accounts/ci", "confirm", &bindings)?
+        .shows(&["Viewer", "Operator in", "namespace:test"])?;
+    browser
+        .open("/access/service-accounts/ci")?
+        .shows(&["Other roles in other scopes"])?;
+    browser
+        .submit("/access/service-accounts/ci/rotate", "confirm", &[])?
+        .shows(&["Copy the new token of ci now"])?;
+    browser.open("/access/service-accounts")?.shows(&["Revoke token"])?;
+    browser
+        .submit("/access/service-accounts/ci/remove", "confirm", &[])?
+        .shows(&["No service accounts yet"])?;
 
     let user = [("name", "bob"), ("password", "short")];
     browser

@@ -193,12 +193,17 @@ fn an_operator_of_one_namespace_changes_only_its_instances() {
         let database = json!({"address": "127.0.0.1:3", "check": {"type": "none"}});
         shops.api.expect(201, "POST /v1/services/shop/instances", &database)?;
         let admin = shops.api.set_up(&shops.data)?;
-        let login =
-            |account: Value| anyhow::Ok(admin.with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]));
+        let login = |account: Value| {
+            anyhow::Ok(admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", account)?["token"]))
+        };
         let limited = login(json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]}))?;
         let viewer = login(json!({"name": "viewer", "role": "viewer"}))?;
         for rejected in [&limited, &viewer] {
-            rejected.expect(403, "POST /v1/drains", json!({"address": "127.0.0.1:1"}))?;
+            rejected.expect(
+                403,
+                "POST /v1/drains",
+                json!({"address": "127.0.0.1:1", "namespace": "public"}),
+            )?;
             rejected.expect(
                 403,
                 "POST /v1/services/shop/instances",

@@ -87,7 +87,7 @@ fn create_config(api: &AdminClient, data_id: &str) -> Result<Value> {
 
 fn viewer_of(root: &AdminClient, scope: &str) -> Result<AdminClient> {
     let account = json!({"name": "team", "role": "viewer", "scopes": [scope]});
-    Ok(root.with_bearer(&root.expect(201, "POST /v1/tokens", account)?["token"]))
+    Ok(root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]))
 }
 
 #[tier(basic)]

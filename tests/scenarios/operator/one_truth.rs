@@ -511,7 +511,7 @@ fn an_account_of_one_namespace_learns_no_names_of_another() {
         let account = json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]});
         let limited = registry
             .api
-            .with_bearer(&admin.expect(201, "POST /v1/tokens", account)?["token"]);
+            .with_bearer(&admin.expect(201, "POST /v1/service-accounts", account)?["token"]);
 
         for (status, line, body) in [
             (200, "GET /nacos/v1/console/namespaces".to_owned(), ""),

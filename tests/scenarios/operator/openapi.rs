@@ -69,7 +69,11 @@ fn run_script(scenario: &TestScenario, script: &'static str) -> Result<()> {
     )?;
     root.with("If-None-Match: *")
         .expect(201, "PUT /v1/configs/public/G/shop.yaml?tags=a", "a: 1")?;
-    let token = root.expect(201, "POST /v1/tokens", json!({"name": "script", "role": "admin"}))?;
+    let token = root.expect(
+        201,
+        "POST /v1/service-accounts",
+        json!({"name": "script", "role": "admin"}),
+    )?;
 
     let program = PythonProgram {
         project: "openapi",

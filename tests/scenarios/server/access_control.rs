@@ -20,7 +20,7 @@ use serde_json::json;
 use crate::monitoring::probes::is_open_to_probes;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
-const ROLES: [&str; 4] = ["viewer", "client", "operator", "admin"];
+const ROLES: [&str; 5] = ["viewer", "reader", "client", "operator", "admin"];
 /// Headers that have bypassed the checks of other registries.
 const FORGED_HEADERS: [&str; 5] = [
     "User-Agent: Nacos-Server\r\nserverIdentity: security\r\nx-netflix-discovery-replication: true",
@@ -48,7 +48,7 @@ fn start(scenario: &TestScenario, members: usize) -> Result<(ProtocolCluster, Pr
 
 fn token(root: &AdminClient, role: &str, scopes: &[&str]) -> Result<AdminClient> {
     let fields = json!({"name": format!("{role}{}", scopes.len()), "role": role, "scopes": scopes});
-    Ok(root.with_bearer(&root.expect(201, "POST /v1/tokens", fields)?["token"]))
+    Ok(root.with_bearer(&root.expect(201, "POST /v1/service-accounts", fields)?["token"]))
 }
 
 /// Every path in the sources of the server, so that the walk includes a new route.
@@ -132,7 +132,7 @@ fn every_http_route_needs_its_role() {
         ] {
             let instance =
                 json!({"service": "/dubbo/a.S/providers", "id": orana_core::percent::encode(url), "address": "h:1"});
-            tokens[1].expect(status, "POST /v1/instances", instance)?;
+            tokens[2].expect(status, "POST /v1/instances", instance)?;
         }
         let of_browser = "GET /login HTTP/1.0\r\nHost: evil.example\r\nUser-Agent: Mozilla/5.0\r\n\r\n";
         let foreign = http::exchange(ports.http, of_browser)?;
@@ -358,7 +358,7 @@ fn scopes_limit_reads_and_writes_on_all_members() {
             "a viewer sees a token: {instances}"
         );
 
-        root.expect(200, "DELETE /v1/tokens/operator1", "")?;
+        root.expect(200, "DELETE /v1/service-accounts/operator1", "")?;
         limited.expect(401, "GET /v1/services", "")?;
         root.expect(200, "DELETE /v1/users/ann", "")?;
         eventually(TIMEOUT, || {
@@ -400,7 +400,7 @@ fn sessions_resist_forgery_and_guessing() {
         ] {
             browser
                 .with(header)
-                .expect(403, "POST /v1/tokens", json!({"name": "stolen"}))?;
+                .expect(403, "POST /v1/service-accounts", json!({"name": "stolen"}))?;
         }
         browser
             .with("Sec-Fetch-Site: same-origin")

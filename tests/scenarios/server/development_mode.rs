@@ -46,7 +46,7 @@ fn anyone_can_change_everything_but_accounts() {
 
         for (line, body) in [
             ("POST /v1/users", json!({"name": "eve", "password": PASSWORD})),
-            ("POST /v1/tokens", json!({"name": "eve"})),
+            ("POST /v1/service-accounts", json!({"name": "eve"})),
             (
                 "POST /v1/setup",
                 json!({"secret": "x", "name": "eve", "password": PASSWORD}),

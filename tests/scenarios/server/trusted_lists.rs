@@ -196,7 +196,7 @@ fn an_operator_releases_only_the_suspects_that_it_may_change() {
         let at = cluster.ports[0];
         let admin = AdminClient::new(at.http).set_up(&cluster.members.server(0).data())?;
         let token = json!({"name": "reader", "role": "operator", "scopes": ["cart", "read:shop"]});
-        let reader = admin.with_bearer(&admin.expect(201, "POST /v1/tokens", token)?["token"]);
+        let reader = admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", token)?["token"]);
         // After a pause of the server, a closed connection counts as silence.
         let mut port = 0;
         eventually(TIMEOUT, || {

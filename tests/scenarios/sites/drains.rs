@@ -102,7 +102,7 @@ fn subscribe(consumer: &mut RawClient) -> Result<()> {
 
 fn add_token(site: &TestSite, token: Value) -> Result<AdminClient> {
     let admin = site.admin();
-    Ok(admin.with_bearer(&admin.expect(201, "POST /v1/tokens", token)?["token"]))
+    Ok(admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", token)?["token"]))
 }
 
 #[tier(basic)]
@@ -190,7 +190,7 @@ fn an_unresponsive_follower_holds_a_drain_until_it_answers_or_is_forgotten() {
         ensure_rejected(&east, "drain 10.1.0.1:80 --wait --timeout 1s", "site west")?;
 
         // Another reader confirms the drain under the same name, and then leaves.
-        let reader = add_token(&east, json!({"name": "reader", "role": "viewer"}))?;
+        let reader = add_token(&east, json!({"name": "reader", "role": "reader"}))?;
         let consumers = json!({"total": 0, "notified": 0, "missing": []});
         let reports = json!([{"revision": status.drain.revision, "is_notified": true, "consumers": consumers}]);
         east.command("drain 10.1.0.2:80")?;

@@ -78,7 +78,7 @@ pub(super) fn register_in(
 
 fn add_token(site: &TestSite, name: &str, role: &str, scopes: &[&str]) -> Result<String> {
     let request = json!({"name": name, "role": role, "scopes": scopes});
-    let added = site.admin().expect(201, "POST /v1/tokens", request)?;
+    let added = site.admin().expect(201, "POST /v1/service-accounts", request)?;
     Ok(added["token"].as_str().context("a token")?.to_owned())
 }
 
@@ -138,7 +138,7 @@ fn a_link_survives_restarts_and_changes_of_leader() {
         east.operate(&AddSite {
             name: "west".to_owned(),
             urls: ports.map(|ports| format!("http://127.0.0.1:{}", ports.http)).collect(),
-            token: Some(add_token(&west, "east", "viewer", &[])?),
+            token: Some(add_token(&west, "east", "reader", &[])?),
             ..AddSite::default()
         })?;
         wait_for_ports(&east, "shop", &[1])?;
@@ -238,8 +238,8 @@ fn a_link_is_limited_by_its_options_its_token_and_acls() {
         ensure!(session.call(&ClientRequest::Create(hidden))?.is_ok());
         tree(&west)?.put(&registration_path("a.B", "10.0.0.1", "application=web"), "")?;
 
-        let everything = add_token(&west, "everything", "viewer", &[])?;
-        let only_bank = add_token(&west, "only-bank", "viewer", &["service:bank"])?;
+        let everything = add_token(&west, "everything", "reader", &[])?;
+        let only_bank = add_token(&west, "only-bank", "reader", &["service:bank"])?;
         for (token, options, of_shop, of_bank, of_dev) in [
             (&everything, "", vec![1], vec![2], vec![3]),
             (&everything, " --namespace dev", vec![], vec![], vec![3]),
@@ -390,7 +390,7 @@ fn a_link_is_tried_before_it_is_stored() {
         let west = TestSite::start_with(scenario, "west", 1, &settings)?;
         let nameless = TestSite::start(scenario, "")?;
         register(&west, "shop", 1)?;
-        let token = add_token(&west, "east", "viewer", &[])?;
+        let token = add_token(&west, "east", "reader", &[])?;
         let url = format!("https://localhost:{}", west.ports().http);
         let right = format!("--ca {certificates}/ca.pem");
         let wrong = format!("--ca {}", directory("wrong/localhost/ca.pem").display());
@@ -463,7 +463,7 @@ fn the_follower_keeps_a_key_that_reads_only_the_offer_and_ends_with_its_token() 
         let shown = format!("{log} {} {}", east.admin().get("sites")?, east.admin().get("audit")?);
         ensure!(!shown.contains(&token) && !shown.contains(&key), "{shown}");
 
-        west.command("token delete strong")?;
+        west.command("service-account delete strong")?;
         let rejected = east.wait_for_link("west", |link| link.state == LinkState::Rejected)?;
         ensure!(rejected.error.is_some_and(|error| error.contains("rejects the token")));
         wait_for_ports(&east, "shop", &[1])?;

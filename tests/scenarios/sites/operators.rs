@@ -116,7 +116,7 @@ fn a_policy_needs_an_operator_of_its_service_and_names_its_namespace() {
         let admin = sites.east.admin();
         let account = |name: &str, role: &str| -> Result<AdminClient> {
             let token = json!({"name": name, "role": role, "scopes": ["service:shop"]});
-            Ok(admin.with_bearer(&admin.expect(201, "POST /v1/tokens", token)?["token"]))
+            Ok(admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", token)?["token"]))
         };
         let operator = account("team", "operator")?;
         let both = json!({"policy": "both"});

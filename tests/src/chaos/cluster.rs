@@ -256,7 +256,15 @@ impl OperatorCli {
     fn create_administrator(&mut self, member: &Member) -> Result<()> {
         let data = member.disk.path().join("data").display().to_string();
         self.run(member.address, &["user", "setup", "admin", "--data", &data], PASSWORD)?;
-        let arguments = ["token", "create", "chaos", "--role", "admin", "--user", "admin"];
+        let arguments = [
+            "service-account",
+            "create",
+            "chaos",
+            "--role",
+            "admin",
+            "--user",
+            "admin",
+        ];
         let mut create_token = self.command(member.address, &arguments)?;
         let token = output_of(create_token.env("ORANA_PASSWORD", PASSWORD), "")?;
         token.trim().clone_into(&mut self.token);

@@ -153,7 +153,7 @@ impl TestSite {
         let ports = self.cluster.ports.iter().map(|ports| ports.http);
         Ok(TestLink {
             relay: TcpProxy::to_first_of(ports.collect())?,
-            token: add_token(&self.admin(), &format!("follower-{number}"), "viewer")?,
+            token: add_token(&self.admin(), &format!("follower-{number}"), "reader")?,
         })
     }
 
@@ -236,6 +236,6 @@ pub fn link_all(sites: &[&TestSite], delay: Duration) -> Result<Vec<TestLink>> {
 }
 
 fn add_token(admin: &AdminClient, name: &str, role: &str) -> Result<String> {
-    let added = admin.expect(201, "POST /v1/tokens", json!({"name": name, "role": role}))?;
+    let added = admin.expect(201, "POST /v1/service-accounts", json!({"name": name, "role": role}))?;
     Ok(added["token"].as_str().context("no token in the answer")?.to_owned())
 }

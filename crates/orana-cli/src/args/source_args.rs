@@ -1,6 +1,7 @@
 //! Where a command reads a service: on the server, or with `--registry` in another product.
 
 use clap::Args;
+use orana_api::accounts::{GetSession, Role};
 use orana_core::percent;
 
 use crate::args::namespace_args::{NamespaceArgs, PUBLIC};
@@ -61,8 +62,12 @@ impl SourceArgs {
         namespace: &str,
         name: &ServiceName,
     ) -> Result<Option<Registries>, CommandError> {
+        // A subscription returns secrets, which a viewer may not read.
+        if namespace != PUBLIC || self.server.send(&GetSession::default())?.role < Some(Role::Reader) {
+            return Ok(None);
+        }
         let url = registry_url(self.server.target()?, name.registry_group.as_deref());
-        Ok((namespace == PUBLIC).then(|| Registries::new(vec![url])))
+        Ok(Some(Registries::new(vec![url])))
     }
 }
 

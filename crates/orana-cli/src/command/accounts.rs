@@ -1,14 +1,12 @@
-//! `orana users` and `orana tokens`.
+//! `orana user`.
 
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use orana_api::accounts::{
-    AddToken, AddUser, ChangePassword, ChangeUser, ListTokens, ListUsers, RemoveToken, RemoveUser, Role, SetUp, User,
-};
-use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
+use orana_api::accounts::{AddUser, ChangePassword, ChangeUser, ListUsers, RemoveUser, Role, RoleBinding, SetUp, User};
+use orana_api::{MAX_PAGE_SIZE, TextList};
 use orana_server::SetupSecret;
 
 use super::operations::one_of;
@@ -65,7 +63,7 @@ enum UserAction {
         #[arg(long, conflicts_with = "digest_md5")]
         by_certificate: bool,
     },
-    /// Change a user's role, scopes or password
+    /// Change a user's role bindings or password
     Update {
         #[command(flatten)]
         account: AccountArgs,
@@ -95,49 +93,21 @@ struct DataDirectory {
 }
 
 #[derive(Args)]
-struct AccountArgs {
+pub(super) struct AccountArgs {
     /// Account name
-    name: String,
-    /// Role to grant. Use client for applications; a drainer token can only drain instances in its scope [default for a
-    /// new account: viewer]
-    #[arg(long, value_parser = one_of::<Role>(&["viewer", "client", "operator", "admin", "drainer"]))]
-    role: Option<Role>,
+    pub(super) name: String,
+    /// Role to grant. Use client for applications; a drainer can only drain instances in its scope [default for a new
+    /// account: viewer]
+    #[arg(long, value_parser = one_of::<Role>(&["viewer", "reader", "client", "operator", "admin", "drainer"]))]
+    pub(super) role: Option<Role>,
     /// Limit the role to service:NAME, group:NAME, namespace:NAME or path:/PATH. Supports the wildcards * and ?; the
     /// prefix read: makes a scope read-only
     #[arg(long, value_delimiter = ',')]
-    scope: Option<Vec<String>>,
-}
-
-#[derive(Args)]
-pub(crate) struct TokensCommand {
-    #[command(subcommand)]
-    action: TokenAction,
-    #[command(flatten)]
-    client: OperatorArgs,
-}
-
-#[derive(Subcommand)]
-enum TokenAction {
-    /// List the tokens (the default)
-    List,
-    /// Show a token
-    Get {
-        /// Token name
-        name: String,
-    },
-    /// Create a token and print it; it cannot be shown again
-    Create {
-        #[command(flatten)]
-        account: AccountArgs,
-        /// Lifetime of the token, such as 90d
-        #[arg(long = "for", value_name = "TIME")]
-        duration: Option<TimeSpan>,
-    },
-    /// Revoke a token
-    Delete {
-        /// Token name
-        name: String,
-    },
+    pub(super) scope: Option<Vec<String>>,
+    /// A role with its scopes, such as operator=namespace:test. Repeat it to give different roles in different scopes;
+    /// an update replaces all bindings
+    #[arg(long, value_name = "ROLE[=SCOPE,…]", conflicts_with_all = ["role", "scope"])]
+    pub(super) binding: Option<Vec<RoleBinding>>,
 }
 
 impl DataDirectory {
@@ -230,9 +200,11 @@ impl UsersCommand {
                     name: account.name,
                     role: account.role,
                     scopes: account.scope.map(TextList),
+                    bindings: account.binding,
                     digest_md5: Some(digest_md5),
                     reason: None,
                 })?;
+                warn_of_short_password(&user);
                 client.report(&user, &describe("created", &user))
             }
             UserAction::Update {
@@ -245,38 +217,16 @@ impl UsersCommand {
                     name: account.name,
                     role: account.role,
                     scopes: account.scope.map(TextList),
+                    bindings: account.binding,
                     by_certificate,
                     ..ChangeUser::default()
                 })?;
+                warn_of_short_password(&user);
                 client.report(&user, &describe("updated", &user))
             }
             UserAction::Delete { name } => {
                 let user = client.send(&RemoveUser { name, reason: None })?;
                 client.report(&user, &describe("deleted", &user))
-            }
-        }
-    }
-}
-
-impl TokensCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        let client = &self.client;
-        match self.action {
-            TokenAction::List => list_tokens(client, None),
-            TokenAction::Get { name } => list_tokens(client, Some(name)),
-            TokenAction::Create { account, duration } => {
-                let created = client.send(&AddToken {
-                    name: account.name,
-                    role: account.role,
-                    scopes: account.scope.map(TextList),
-                    duration,
-                    reason: None,
-                })?;
-                client.report(&created, &created.token)
-            }
-            TokenAction::Delete { name } => {
-                let token = client.send(&RemoveToken { name, reason: None })?;
-                client.report(&token, &format!("revoked {}", token.name))
             }
         }
     }
@@ -316,7 +266,21 @@ fn new_password(user: &str) -> Result<String, CommandError> {
 }
 
 fn describe(verb: &str, user: &User) -> String {
-    format!("{verb} {} ({})", user.name, user.role)
+    format!("{verb} {} ({})", user.name, describe_bindings(&user.bindings))
+}
+
+/// The bindings as `--binding` takes them, separated by spaces.
+pub(super) fn describe_bindings(bindings: &[RoleBinding]) -> String {
+    Vec::from_iter(bindings.iter().map(ToString::to_string)).join(" ")
+}
+
+fn warn_of_short_password(user: &User) {
+    if user.short_password {
+        print::note(
+            "warning: this password is short enough to be guessed; after the migration, move the application to a \
+             service account",
+        );
+    }
 }
 
 fn list_users(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
@@ -336,46 +300,15 @@ fn list_users(client: &OperatorArgs, only: Option<String>) -> Result<(), Command
     let rows = list.users.iter().map(|user| {
         row([
             &user.name,
-            &user.role.to_string(),
-            &user.scopes,
+            &describe_bindings(&user.bindings),
             &user.digest_md5,
             &user.by_certificate,
         ])
     });
     client.print_rows(
         &list,
-        ["NAME", "ROLE", "SCOPES", "DIGEST_MD5", "BY_CERTIFICATE"],
+        ["NAME", "BINDINGS", "DIGEST_MD5", "BY_CERTIFICATE"],
         rows,
         Some(list.page.total),
     )
-}
-
-fn list_tokens(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
-    let mut list = client.send(&ListTokens {
-        q: only.clone(),
-        size: Some(MAX_PAGE_SIZE),
-        ..ListTokens::default()
-    })?;
-    if let Some(name) = &only {
-        list.tokens.retain(|token| token.name == *name);
-        list.page.total = list.tokens.len();
-        let token = list
-            .tokens
-            .first()
-            .ok_or_else(|| CommandError::no_such("token", name))?;
-        if client.is_structured() {
-            return client.print(token);
-        }
-    }
-    let rows = list.tokens.iter().map(|token| {
-        row([
-            &token.name,
-            &token.role.to_string(),
-            &token.scopes,
-            &token.expires_at,
-            &token.used_at,
-        ])
-    });
-    let headings = ["NAME", "ROLE", "SCOPES", "EXPIRES_AT", "USED_AT"];
-    client.print_rows(&list, headings, rows, Some(list.page.total))
 }

@@ -1,8 +1,9 @@
 //! `orana whoami` and `orana logout`.
 
-use orana_api::accounts::{GetSession, Role};
+use orana_api::accounts::{GetSession, Role, RoleBinding};
 use serde::Serialize;
 
+use super::accounts::describe_bindings;
 use super::context::end_session;
 use crate::args::operator_args::OperatorArgs;
 use crate::args::server_args::ServerArgs;
@@ -17,9 +18,9 @@ use crate::terminal::table_cell::row;
 struct Identity {
     /// `None` for anonymous access.
     name: Option<String>,
+    /// The highest role in `bindings`.
     role: Role,
-    /// Empty if the role applies everywhere.
-    scopes: Vec<String>,
+    bindings: Vec<RoleBinding>,
     server: String,
     context: Option<String>,
     namespace: String,
@@ -37,20 +38,19 @@ pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
     let identity = Identity {
         name: session.name,
         role,
-        scopes: session.scopes,
+        bindings: session.bindings,
         server: target.origin(),
         context: server.saved_context()?.map(|context| context.name),
         namespace: server.default_namespace()?,
     };
     let cells = row([
         &identity.name.clone().unwrap_or_else(|| "(anonymous)".to_owned()),
-        &identity.role.to_string(),
-        &identity.scopes,
+        &describe_bindings(&identity.bindings),
         &identity.server,
         &identity.context,
         &identity.namespace,
     ]);
-    let headings = ["NAME", "ROLE", "SCOPES", "SERVER", "CONTEXT", "NAMESPACE"];
+    let headings = ["NAME", "BINDINGS", "SERVER", "CONTEXT", "NAMESPACE"];
     client.print_rows(&identity, headings, std::iter::once(cells), None)
 }
 
@@ -64,7 +64,7 @@ pub(super) fn logout(server: ServerArgs) -> Result<(), CommandError> {
         print::note("the session was not revoked; try again, or discard it with `orana context delete`");
     })?;
     if context.user.take().is_none() {
-        print::note("the API token itself stays valid; revoke it with `orana token delete`");
+        print::note("the API token itself stays valid; revoke it with `orana service-account delete`");
     }
     context.token = None;
     let result = format!("logged out of {}", context.server);

@@ -62,7 +62,7 @@ enum SitesAction {
 Here, --token and --ca refer to the other site. The account and CA for this site come from the current context, or
 from --user, ORANA_TOKEN and SSL_CERT_FILE.")]
 #[command(mut_arg("token", |token| token
-    .help("Viewer token of the other site. The link stores only a derived key that can read instances")
+    .help("Token of a reader at the other site. The link stores only a derived key that can read instances")
     .help_heading(None::<&str>)
     .env(None::<&str>)))]
 #[command(mut_arg("ca", |ca| ca

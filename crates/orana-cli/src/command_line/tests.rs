@@ -7,7 +7,7 @@ const ACTIONS: &str =
     "call capacity demo drain explain export import init login logout server status undo version whoami";
 
 /// Nouns that have nothing to list. On their own, they print their help.
-const WITHOUT_LIST: [&str; 5] = ["api", "backup", "certificate", "config canary", "shell"];
+const WITHOUT_LIST: [&str; 6] = ["api", "auth", "backup", "certificate", "config canary", "shell"];
 
 /// Synonyms of `list`, `get`, `create`, `update`, `delete` and `watch`.
 const FORBIDDEN_VERBS: &str = "ls show describe view info add new change modify rename remove rm follow tail";
@@ -72,7 +72,8 @@ fn every_command_is_a_frequent_action_or_a_noun_with_standard_verbs() {
             let plural = name
                 .strip_suffix('y')
                 .map_or_else(|| format!("{name}s"), |stem| format!("{stem}ies"));
-            assert_eq!(aliases, [plural], "{path}");
+            // `auth` is not countable.
+            assert!(aliases == [plural] || name == "auth", "{path}: {aliases:?}");
             assert_eq!(command.get_positionals().count(), 0, "{path}");
             assert_eq!(
                 command.find_subcommand("list").is_none(),

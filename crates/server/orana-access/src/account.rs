@@ -1,6 +1,7 @@
-//! Users and tokens, as the system part of the state stores them.
+//! Users and service accounts, as the system part of the state stores them.
 
 use std::io;
+use std::time::Duration;
 
 use argon2::{Algorithm, Argon2, Params, Version};
 use base64::Engine;
@@ -12,50 +13,22 @@ use ring::{digest, hmac};
 use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 
+use crate::binding::{Role, RoleBinding};
+use crate::credential::Credential;
 use crate::digest_md5;
-use crate::scopes::AccessScopes;
 use crate::session_token::SessionKey;
 
 pub(crate) const TOKEN_PREFIX: &str = "orana_";
 /// Memory in KiB and number of passes of Argon2id, as OWASP recommends.
 const HASH_COST: (u32, u32) = (19 << 10, 2);
 
-/// The rights of an account. From `viewer` on, each role includes the previous ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Role {
-    /// For the token of a deployment: starts, follows and ends the drains of its own instances, and reads nothing else.
-    Drainer,
-    /// Reads, and makes dry runs.
-    Viewer,
-    /// For applications: also registers, and writes through the protocols of the clients.
-    Client,
-    /// Also drains, changes rules and configurations through the API, and makes test calls.
-    Operator,
-    /// Also changes users, tokens and the members of the cluster.
-    Admin,
-}
-
-impl Role {
-    /// The name in the API.
-    pub fn name(self) -> &'static str {
-        match self {
-            Role::Drainer => "drainer",
-            Role::Viewer => "viewer",
-            Role::Client => "client",
-            Role::Operator => "operator",
-            Role::Admin => "admin",
-        }
-    }
-}
-
 /// How an account proves itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountKind {
     /// With name and password.
     User,
-    /// With a random text that starts with `orana_`.
-    Token,
+    /// With a generated token that starts with `orana_`.
+    Service,
 }
 
 impl AccountKind {
@@ -63,36 +36,31 @@ impl AccountKind {
     fn directory(self) -> &'static str {
         match self {
             AccountKind::User => "users",
-            AccountKind::Token => "tokens",
+            AccountKind::Service => "service-accounts",
         }
     }
 }
 
-/// A user or a token.
+/// A user or a service account.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Account {
-    /// User or token.
+    /// User or service account.
     pub kind: AccountKind,
     /// Unique among the accounts of its kind.
     pub name: String,
-    /// The rights.
-    pub role: Role,
-    /// The places where the rights apply.
-    pub scopes: AccessScopes,
-    /// When a token expires.
-    pub expires_at: Option<Timestamp>,
-    /// The last use of a token, to within an hour.
-    pub used_at: Option<Timestamp>,
+    /// Its permissions; see [`RoleBinding::validate`].
+    pub bindings: Vec<RoleBinding>,
+    /// A user has one, and a service account two while it rotates its token, the older one first. The account of a
+    /// [`Caller`](crate::Caller) has only the one with which that client has logged in.
+    pub credentials: Vec<Credential>,
+    /// Whether the password is too short for a person, and was kept for an application that already has it.
+    pub has_short_password: bool,
     /// Whether a client certificate with the name of this user logs in as this user.
     pub by_certificate: bool,
     salt: String,
     cost: (u32, u32),
-    /// Derived from the password with Argon2id, or SHA-256 of the token.
-    pub(crate) hash: String,
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
     pub(crate) digest_md5: Option<[u8; 16]>,
-    /// The public half of the [`SessionKey`]. `None` until the account has a password or a token.
-    pub(crate) session_key: Option<String>,
     /// The command that has last changed the record; 0 for a new account.
     #[serde(skip)]
     changed: Zxid,
@@ -102,7 +70,7 @@ pub struct Account {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AccountStatus {
     Current,
-    /// The same login gives another role or other patterns.
+    /// The same login gives other role bindings.
     OtherPermissions,
     /// The account is gone or expired, or the login is no longer valid.
     Ended,
@@ -123,8 +91,14 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+pub(crate) fn sha256_bytes(text: &str) -> [u8; digest::SHA256_OUTPUT_LEN] {
+    let mut bytes = [0; digest::SHA256_OUTPUT_LEN];
+    bytes.copy_from_slice(digest::digest(&digest::SHA256, text.as_bytes()).as_ref());
+    bytes
+}
+
 pub(crate) fn sha256(text: &str) -> String {
-    URL_SAFE_NO_PAD.encode(digest::digest(&digest::SHA256, text.as_bytes()))
+    URL_SAFE_NO_PAD.encode(sha256_bytes(text))
 }
 
 /// Compares in a time that does not depend on the position of the first difference.
@@ -134,7 +108,7 @@ pub(crate) fn is_same_secret(one: &str, other: &str) -> bool {
 
 impl Record for Account {
     const AREA: Area = Area::Accounts;
-    const VERSION: u8 = 2;
+    const VERSION: u8 = 3;
 }
 
 impl Account {
@@ -143,16 +117,13 @@ impl Account {
         Account {
             kind,
             name: name.to_owned(),
-            role: Role::Viewer,
-            scopes: AccessScopes::default(),
-            expires_at: None,
-            used_at: None,
+            bindings: vec![RoleBinding::everywhere(Role::Viewer)],
+            credentials: Vec::new(),
+            has_short_password: false,
             by_certificate: false,
             salt: "-".repeat(16),
             cost: HASH_COST,
-            hash: String::new(),
             digest_md5: None,
-            session_key: None,
             changed: Zxid(0),
         }
     }
@@ -170,9 +141,9 @@ impl Account {
             .collect()
     }
 
-    /// Whether any user or token is stored, including one that cannot be decoded.
+    /// Whether any account is stored, including one that cannot be decoded.
     pub fn any_exists(state: &State) -> bool {
-        [AccountKind::User, AccountKind::Token]
+        [AccountKind::User, AccountKind::Service]
             .into_iter()
             .any(|kind| state.records(Area::Accounts, &[kind.directory()]).next().is_some())
     }
@@ -182,7 +153,7 @@ impl Account {
     pub(crate) fn administrator_exists(state: &State) -> bool {
         state
             .records(Area::Accounts, &[AccountKind::User.directory()])
-            .any(|record| Account::decode(record).is_none_or(|user| user.role == Role::Admin))
+            .any(|record| Account::decode(record).is_none_or(|user| user.role() == Some(Role::Admin)))
     }
 
     fn decode(record: RecordRef<'_>) -> Option<Account> {
@@ -192,14 +163,28 @@ impl Account {
         })
     }
 
-    /// The write that stores this account, unless it was changed since it was read.
-    pub fn save(&self) -> RecordWrite {
-        self.put(&[self.kind.directory(), &self.name]).expecting(self.changed)
+    /// The key of its records in [`Area::Accounts`] and [`Area::ClosedSessions`].
+    pub(crate) fn key(&self) -> [&str; 2] {
+        [self.kind.directory(), &self.name]
     }
 
-    /// The write that removes this account.
-    pub fn remove(&self) -> RecordWrite {
-        Account::delete(&[self.kind.directory(), &self.name]).expecting(self.changed)
+    /// The write that stores this account, unless it was changed since it was read.
+    pub fn save(&self) -> RecordWrite {
+        self.put(&self.key()).expecting(self.changed)
+    }
+
+    /// The writes that remove this account and the other records about it.
+    pub fn remove(&self, state: &State) -> Vec<RecordWrite> {
+        let mut writes = vec![Account::delete(&self.key()).expecting(self.changed)];
+        writes.extend(
+            self.credentials
+                .iter()
+                .filter_map(|credential| credential.forget_use(state)),
+        );
+        if state.record(Area::ClosedSessions, &self.key()).is_some() {
+            writes.push(RecordWrite::new(Area::ClosedSessions, &self.key(), None));
+        }
+        writes
     }
 
     /// Whether the user can authenticate with SASL DIGEST-MD5.
@@ -207,14 +192,45 @@ impl Account {
         self.digest_md5.is_some()
     }
 
+    /// The highest role in its bindings.
+    pub fn role(&self) -> Option<Role> {
+        self.bindings.iter().map(|binding| binding.role).max()
+    }
+
+    /// The password of a user, or the token with which the client of a service account has logged in.
+    pub(crate) fn credential(&self) -> Option<&Credential> {
+        self.credentials.first()
+    }
+
+    /// The stored hash of [`Account::credential`]. Empty, and so unlike any computed hash, if there is none.
+    pub(crate) fn hash(&self) -> &str {
+        self.credential().map_or("", |credential| &credential.hash)
+    }
+
+    /// The account with only the unexpired credential that `is_proved` accepts.
+    pub(crate) fn logged_in_with(mut self, now: Timestamp, is_proved: impl Fn(&Credential) -> bool) -> Option<Account> {
+        self.credentials
+            .retain(|credential| !credential.has_expired(now) && is_proved(credential));
+        (!self.credentials.is_empty()).then_some(self)
+    }
+
     /// Sets the password, which ends all sessions of the user. Computes one slow hash.
-    pub(crate) fn set_password(&mut self, password: &str, with_digest_md5: bool) -> io::Result<SessionKey> {
+    pub(crate) fn set_password(
+        &mut self,
+        password: &str,
+        with_digest_md5: bool,
+        now: Timestamp,
+    ) -> io::Result<SessionKey> {
         self.salt = random_text()?;
         self.cost = HASH_COST;
         let (hash, key) = self.derive_secrets(password)?;
-        self.hash = hash;
         self.digest_md5 = with_digest_md5.then(|| digest_md5::secret(&self.name, password));
-        self.session_key = Some(key.public_half());
+        self.credentials = vec![Credential {
+            hash,
+            session_key: Some(key.public_half()),
+            created_at: now,
+            expires_at: None,
+        }];
         Ok(key)
     }
 
@@ -222,26 +238,35 @@ impl Account {
     ///
     /// # Errors
     /// If the system provides no random numbers.
-    pub fn lock_password(&mut self) -> io::Result<()> {
-        self.hash = random_text()?;
+    pub fn lock_password(&mut self, now: Timestamp) -> io::Result<()> {
+        self.credentials = vec![Credential {
+            hash: random_text()?,
+            session_key: None,
+            created_at: now,
+            expires_at: None,
+        }];
         Ok(())
     }
 
-    /// Makes the text of this token: `orana_NAME_RANDOM`. Only its hash is stored.
+    /// Generates another token for this service account, `orana_NAME_RANDOM`, and returns it. Only its hash is stored.
     ///
     /// # Errors
     /// If the system provides no random numbers.
-    pub fn draw_token(&mut self) -> io::Result<String> {
+    pub fn add_token(&mut self, lifetime: Option<Duration>, now: Timestamp) -> io::Result<String> {
         let token = format!("{TOKEN_PREFIX}{}_{}", self.name, random_text()?);
-        self.hash = sha256(&token);
-        self.session_key = Some(SessionKey::of_token(&token)?.public_half());
+        self.credentials.push(Credential {
+            hash: sha256(&token),
+            session_key: Some(SessionKey::of_token(&token)?.public_half()),
+            created_at: now,
+            expires_at: lifetime.map(|lifetime| now + lifetime),
+        });
         Ok(token)
     }
 
     /// Returns the key for the user's session tokens, or `None` if the password is wrong. Computes one slow hash.
     pub(crate) fn unlock(&self, password: &str) -> io::Result<Option<SessionKey>> {
         let (hash, key) = self.derive_secrets(password)?;
-        Ok(is_same_secret(&hash, &self.hash).then_some(key))
+        Ok(is_same_secret(&hash, self.hash()).then_some(key))
     }
 
     /// Derives the stored hash and the session key from one slow hash, as SCRAM does (RFC 5802, section 3). Neither
@@ -259,30 +284,23 @@ impl Account {
         Ok((hash, key))
     }
 
-    /// Compares this copy with the stored account at the time `now`.
+    /// Compares the account of a client with the stored one at the time `now`.
     pub(crate) fn account_status(&self, state: &State, now: Timestamp) -> AccountStatus {
-        let record = state.record(Area::Accounts, &[self.kind.directory(), &self.name]);
-        let Some(record) = record.filter(|_| self.expires_at.is_none_or(|end| now < end)) else {
+        let is_valid = self.credential().is_some_and(|credential| !credential.has_expired(now));
+        let Some(record) = state.record(Area::Accounts, &self.key()).filter(|_| is_valid) else {
             return AccountStatus::Ended;
         };
         if record.changed == self.changed {
             return AccountStatus::Current;
         }
-        match Account::decode(record) {
-            Some(stored) if stored.hash == self.hash && (stored.by_certificate || !self.by_certificate) => {
-                if stored.role == self.role && stored.scopes == self.scopes {
-                    AccountStatus::Current
-                } else {
-                    AccountStatus::OtherPermissions
-                }
-            }
-            _ => AccountStatus::Ended,
+        let stored = Account::decode(record)
+            .and_then(|stored| stored.logged_in_with(now, |credential| credential.hash == self.hash()))
+            .filter(|stored| stored.by_certificate || !self.by_certificate);
+        match stored {
+            Some(stored) if stored.bindings == self.bindings => AccountStatus::Current,
+            Some(_) => AccountStatus::OtherPermissions,
+            None => AccountStatus::Ended,
         }
-    }
-
-    /// Whether the stored account still has this secret and these rights at the time `now`.
-    pub(crate) fn is_current(&self, state: &State, now: Timestamp) -> bool {
-        self.account_status(state, now) == AccountStatus::Current
     }
 }
 
@@ -296,7 +314,7 @@ mod tests {
     fn an_unreadable_user_keeps_the_server_protected() {
         let viewer = Account::new(AccountKind::User, "ada");
         let mut administrator = Account::new(AccountKind::User, "ada");
-        administrator.role = Role::Admin;
+        administrator.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let unreadable = RecordWrite {
             data: Some(vec![Account::VERSION + 1]),
             ..viewer.save()

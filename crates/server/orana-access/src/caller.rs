@@ -1,4 +1,4 @@
-//! The client of a request, with its rights.
+//! The client of a request, with its permissions.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use orana_state::audit::{USER_SCHEME, describe_client};
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Account, AccountKind, AccountStatus, Role};
+use crate::account::{Account, AccountKind, AccountStatus};
+use crate::binding::{Role, RoleBinding};
 use crate::control::{AccessControl, audit_command, shorten};
 use crate::resources::{self, DirectoryEntry};
-use crate::scopes::AccessScopes;
 
 /// A client protocol of the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -80,8 +80,8 @@ pub enum AccessDenied {
         .0.name()
     )]
     PlainText(ProtocolKind),
-    /// There were too many failures from this address or for this account.
-    #[error("too many failed logins from this address or for this user; try again in a minute")]
+    /// This address has tried too many wrong passwords.
+    #[error("too many failed logins from this address; try again in a minute")]
     TooManyAttempts,
     /// The member cannot complete the login now.
     #[error("cannot log in now: {0}")]
@@ -91,30 +91,56 @@ pub enum AccessDenied {
     Forbidden(String),
 }
 
-/// A client with its rights. Cloning is cheap.
+/// A client with its permissions. Cloning is cheap.
+///
+/// An account can have different roles in different scopes. A request therefore first [assumes](Caller::assume) the role
+/// that it needs, and all later checks use only the bindings that include that role. An operator in `test` who is a
+/// viewer in `prod` then cannot reach `prod` from a request that changes something or returns secrets.
 #[derive(Clone)]
-pub struct Caller(Arc<CallerState>);
+pub struct Caller {
+    state: Arc<CallerState>,
+    assumed: Role,
+}
 
 struct CallerState {
     control: Arc<AccessControl>,
     origin: ClientOrigin,
-    role: Option<Role>,
+    /// Empty if the client may do nothing but log in.
+    bindings: Vec<RoleBinding>,
     account: Option<Account>,
     identities: ClientIdentities,
     is_guest: bool,
 }
 
 impl Caller {
-    pub(crate) fn new(
+    pub(crate) fn anonymous(control: Arc<AccessControl>, origin: ClientOrigin) -> Caller {
+        let bindings = Vec::from_iter(control.anonymous_role(origin).map(RoleBinding::everywhere));
+        Caller::new(control, origin, bindings, None)
+    }
+
+    pub(crate) fn of_account(control: Arc<AccessControl>, origin: ClientOrigin, account: Account) -> Caller {
+        Caller::new(control, origin, account.bindings.clone(), Some(account))
+    }
+
+    /// Another site only reads, whichever roles its token has.
+    pub(crate) fn of_site_link(control: Arc<AccessControl>, origin: ClientOrigin, account: Account) -> Caller {
+        let mut bindings = account.bindings.clone();
+        for binding in &mut bindings {
+            binding.role = binding.role.min(Role::Reader);
+        }
+        Caller::new(control, origin, bindings, Some(account))
+    }
+
+    fn new(
         control: Arc<AccessControl>,
         origin: ClientOrigin,
-        role: Option<Role>,
+        bindings: Vec<RoleBinding>,
         account: Option<Account>,
     ) -> Caller {
         let address = (origin.protocol.name(), origin.address.to_canonical().to_string());
         let user = account.as_ref().map(|account| match account.kind {
             AccountKind::User => (USER_SCHEME, account.name.clone()),
-            AccountKind::Token => (USER_SCHEME, format!("token:{}", account.name)),
+            AccountKind::Service => (USER_SCHEME, format!("token:{}", account.name)),
         });
         let identities = [address]
             .into_iter()
@@ -126,67 +152,151 @@ impl Caller {
             .collect();
         let policy = &control.policy;
         let is_guest = account.is_none() && !policy.is_local(origin) && policy.anonymous.protects_configs();
-        Caller(Arc::new(CallerState {
-            is_guest,
-            control,
-            origin,
-            role,
-            account,
-            identities,
-        }))
+        Caller {
+            state: Arc::new(CallerState {
+                is_guest,
+                control,
+                origin,
+                bindings,
+                account,
+                identities,
+            }),
+            // What the client protocols need, because they return exact bytes and accept writes.
+            assumed: Role::Client,
+        }
+    }
+
+    /// Checks that some binding has the role, and returns the caller for a request that needs it. A rejection is audited
+    /// with `action` and `subject`.
+    ///
+    /// # Errors
+    /// If all bindings have a lower role.
+    pub fn assume(&self, role: Role, action: &str, subject: &str) -> Result<Caller, AccessDenied> {
+        let caller = self.acting_as(role);
+        caller.require(role, action, subject)?;
+        Ok(caller)
+    }
+
+    /// Like [`Caller::assume`], without a check. The result may have no permissions at all.
+    #[must_use]
+    pub fn acting_as(&self, role: Role) -> Caller {
+        Caller {
+            state: self.state.clone(),
+            assumed: role,
+        }
+    }
+
+    /// The caller without its other bindings, to find out what this one contributes.
+    #[must_use]
+    pub fn with_only(&self, binding: &RoleBinding) -> Caller {
+        let own = self.bindings().iter().filter(|own| *own == binding).cloned();
+        Caller::new(
+            self.state.control.clone(),
+            self.origin(),
+            own.collect(),
+            self.account().cloned(),
+        )
+    }
+
+    /// The caller that a client of another account would be, to explain its permissions.
+    ///
+    /// # Errors
+    /// If this caller has not assumed the role `admin`.
+    pub fn impersonate(&self, account: Account) -> Result<Caller, AccessDenied> {
+        self.require(Role::Admin, "impersonate", &account.name)?;
+        Ok(Caller::of_account(self.state.control.clone(), self.origin(), account))
+    }
+
+    /// The bindings that let this request read. From `reader` on, a request may return or copy secrets.
+    pub fn reading_bindings(&self) -> impl Iterator<Item = &RoleBinding> {
+        self.bindings_from(self.assumed.min(Role::Reader))
+    }
+
+    /// Before the setup, an anonymous operator takes the part of the administrator.
+    fn writing_bindings(&self) -> impl Iterator<Item = &RoleBinding> {
+        self.bindings_from(self.assumed.min(Role::Operator))
+    }
+
+    fn bindings_from(&self, role: Role) -> impl Iterator<Item = &RoleBinding> {
+        self.bindings().iter().filter(move |binding| binding.role >= role)
+    }
+
+    /// All of its bindings, whichever role the request has assumed.
+    pub fn bindings(&self) -> &[RoleBinding] {
+        &self.state.bindings
     }
 
     /// The way on which the client has come.
     pub fn origin(&self) -> ClientOrigin {
-        self.0.origin
+        self.state.origin
     }
 
-    /// `None` if the client may do nothing but log in.
+    /// The highest role in any scope. `None` if the client may do nothing but log in.
     pub fn role(&self) -> Option<Role> {
-        self.0.role
+        self.bindings().iter().map(|binding| binding.role).max()
     }
 
     /// `None` for an anonymous client.
     pub fn account(&self) -> Option<&Account> {
-        self.0.account.as_ref()
+        self.state.account.as_ref()
     }
 
     /// Address and user, for the audit log.
     pub fn identities(&self) -> &ClientIdentities {
-        &self.0.identities
+        &self.state.identities
     }
 
-    /// `None` if the rights apply everywhere.
-    pub fn scopes(&self) -> Option<&AccessScopes> {
-        self.account()
-            .map(|account| &account.scopes)
-            .filter(|scopes| !scopes.is_empty())
+    /// Whether no scope limits what this request reads. A [guest](Caller::is_guest) has other limits.
+    pub fn reads_everywhere(&self) -> bool {
+        self.reading_bindings().any(|binding| binding.scopes.is_empty())
+    }
+
+    /// Whether no scope limits what this request writes. A [guest](Caller::is_guest) has other limits.
+    pub fn writes_everywhere(&self) -> bool {
+        self.writing_bindings().any(|binding| binding.scopes.is_empty())
+    }
+
+    /// Whether the console and the operator API show this client secrets. `is_visible` says whether a caller may read the
+    /// resource that has them.
+    pub fn sees_secrets(&self, is_visible: impl FnOnce(&Caller) -> bool) -> bool {
+        if self.account().is_none() {
+            return self.role() >= Some(Role::Operator);
+        }
+        // If no binding is masked, then whatever the request has reached is not masked either.
+        let is_never_masked =
+            self.role() >= Some(Role::Reader) && self.reading_bindings().all(|binding| binding.role >= Role::Reader);
+        is_never_masked || is_visible(&self.acting_as(Role::Reader))
     }
 
     /// Whether the client runs on the server host.
     pub fn is_local(&self) -> bool {
-        self.0.control.policy.is_local(self.origin())
+        self.state.control.policy.is_local(self.origin())
     }
 
     /// A guest is an anonymous client of another host while Nacos needs a login. Of the configurations, it reads
     /// and writes only Dubbo's.
     pub fn is_guest(&self) -> bool {
-        self.0.is_guest
+        self.state.is_guest
     }
 
     /// Whether the server has no administrator yet, so that its own user on its host takes that part.
     pub fn precedes_setup(&self) -> bool {
-        self.0.control.needs_setup()
+        self.state.control.needs_setup()
     }
 
     /// Whether the rights are unchanged. Otherwise connections and streams must end.
     pub fn is_current(&self) -> bool {
-        if self.account().is_none() {
+        let Some(account) = self.account() else {
             // Only the API tells an anonymous operator from an application.
             let origin = self.origin();
-            return origin.protocol != ProtocolKind::Http || self.role() == self.0.control.anonymous_role(origin);
+            return origin.protocol != ProtocolKind::Http || self.role() == self.state.control.anonymous_role(origin);
+        };
+        let is_current = self.account_status() == Some(AccountStatus::Current);
+        // Every open connection asks this regularly, and it still depends on the token with which it logged in.
+        if is_current {
+            self.state.control.note_token_use(account);
         }
-        self.account_status() == Some(AccountStatus::Current)
+        is_current
     }
 
     /// Whether the account was removed, has expired, or has a new password. Its sessions must end.
@@ -197,61 +307,83 @@ impl Caller {
     fn account_status(&self) -> Option<AccountStatus> {
         let account = self.account()?;
         Some(
-            self.0
+            self.state
                 .control
                 .member
                 .read(|state| account.account_status(state, wall_time())),
         )
     }
 
-    /// Checks the role. A rejection is audited with `action` and `subject`.
+    /// Checks that some binding has the role. A rejection is audited with `action` and `subject`.
     ///
     /// # Errors
-    /// If the client has a lower role.
+    /// If all bindings have a lower role, or if the request has assumed a lower one. Its scope checks would then use
+    /// bindings that lack the role.
     pub fn require(&self, role: Role, action: &str, subject: &str) -> Result<(), AccessDenied> {
-        let denial = match self.account() {
-            _ if self.role() >= Some(role) => return Ok(()),
-            None => AccessDenied::Anonymous(role),
-            Some(account) => AccessDenied::Forbidden(format!(
+        let denial = match (self.account(), self.role()) {
+            (_, Some(own)) if own.min(self.assumed) >= role => return Ok(()),
+            (Some(account), Some(own)) => AccessDenied::Forbidden(format!(
                 "`{}` has the role `{}`, but this request needs `{}`",
                 account.name,
-                account.role.name(),
+                own.min(self.assumed).name(),
                 role.name()
             )),
+            _ => AccessDenied::Anonymous(role),
         };
         Err(self.reject(action, subject, denial))
     }
 
-    /// Whether the client may read at this place, if its role allows that.
+    /// Whether this request may read the resource.
     pub fn sees(&self, namespace: &str, path: &str) -> bool {
-        match self.scopes() {
-            Some(scopes) => {
-                scopes.permit_reading(namespace, path)
-                    || (resources::is_read_at_start(path) && scopes.include_namespace(namespace))
-            }
-            None => !self.is_guest() || resources::is_open_to_guests(namespace, path),
-        }
+        self.reading_bindings()
+            .any(|binding| self.reads_with(binding, namespace, path))
     }
 
-    /// Whether the client also sees everything below this place.
+    /// Whether this request may also read everything below the resource.
     pub fn sees_all_below(&self, namespace: &str, path: &str) -> bool {
-        match self.scopes() {
-            Some(scopes) => scopes.permit_reading(namespace, path),
-            None => self.sees(namespace, path) && !(self.is_guest() && resources::is_above_configs(path)),
-        }
+        let mut bindings = self.reading_bindings();
+        bindings.any(|binding| binding.scopes.permit_reading(namespace, path))
+            && self.is_open_if_guest(namespace, path)
+            && !(self.is_guest() && resources::is_above_configs(path))
     }
 
-    /// Whether the client may write at this place, if its role allows that.
+    /// Whether this request may write the resource.
     pub fn may_write(&self, namespace: &str, path: &str) -> bool {
-        match self.scopes() {
-            Some(scopes) => scopes.permit_writing(namespace, path),
-            None => self.sees(namespace, path),
-        }
+        let mut bindings = self.writing_bindings();
+        bindings.any(|binding| binding.scopes.permit_writing(namespace, path)) && self.is_open_if_guest(namespace, path)
+    }
+
+    /// Whether this request may write some resource of the namespace.
+    pub fn may_write_in(&self, namespace: &str) -> bool {
+        let mut bindings = self.writing_bindings();
+        bindings.any(|binding| binding.scopes.permit_writing_in(namespace))
+    }
+
+    fn is_open_if_guest(&self, namespace: &str, path: &str) -> bool {
+        !self.is_guest() || resources::is_open_to_guests(namespace, path)
+    }
+
+    /// Whether `path` is a directory of the tree above the client's scopes, which it must be able to find and create.
+    pub fn passes_through(&self, path: &str) -> bool {
+        self.reading_bindings().any(|binding| binding.scopes.lead_through(path))
+    }
+
+    /// A consumer leaves small entries in a service, so a binding that only allows reading is not enough.
+    fn may_consume(&self, namespace: &str, path: &str) -> bool {
+        self.writing_bindings()
+            .any(|binding| self.reads_with(binding, namespace, path))
+    }
+
+    fn reads_with(&self, binding: &RoleBinding, namespace: &str, path: &str) -> bool {
+        let scopes = &binding.scopes;
+        let is_in_scope = scopes.permit_reading(namespace, path)
+            || (resources::is_read_at_start(path) && scopes.include_namespace(namespace));
+        is_in_scope && self.is_open_if_guest(namespace, path)
     }
 
     /// Whether the client may create this empty directory of a service, because it may follow its list.
     pub fn may_prepare_directory(&self, namespace: &str, path: &str) -> bool {
-        resources::is_consumer_directory(path) && self.sees(namespace, path)
+        resources::is_consumer_directory(path) && self.may_consume(namespace, path)
     }
 
     /// Checks the place of a write. A rejection is audited.
@@ -287,7 +419,7 @@ impl Caller {
         let DirectoryEntry {
             namespace, directory, ..
         } = entry;
-        if self.may_write(namespace, directory) || (self.sees(namespace, directory) && entry.is_of_consumer()) {
+        if self.may_write(namespace, directory) || (self.may_consume(namespace, directory) && entry.is_of_consumer()) {
             Ok(())
         } else {
             Err(self.reject_resource(namespace, directory))
@@ -302,6 +434,8 @@ impl Caller {
             format!("{resource} needs a user, because Nacos needs a login; log in, or add `nacos` to `anonymous`")
         } else if self.sees(namespace, path) {
             format!("`{}` may only read {resource}", self.name())
+        } else if self.acting_as(Role::Viewer).sees(namespace, path) {
+            format!("`{}` is only a viewer of {resource}", self.name())
         } else {
             format!("{resource} is outside the scopes of `{}`", self.name())
         };
@@ -321,9 +455,10 @@ impl Caller {
         self.reject("access", subject, AccessDenied::Forbidden(reason))
     }
 
-    /// Whether the patterns allow any place in a namespace.
+    /// Whether this request may read some resource of the namespace.
     pub fn may_use_namespace(&self, namespace: &str) -> bool {
-        self.scopes().is_none_or(|scopes| scopes.include_namespace(namespace))
+        let mut bindings = self.reading_bindings();
+        bindings.any(|binding| binding.scopes.include_namespace(namespace))
     }
 
     /// Audits a denied request and returns the denial. `action` and `subject` are only displayed.
@@ -337,7 +472,7 @@ impl Caller {
     /// Audits a rejection that has its own event, and returns the denial. `event` is not called while the client's
     /// rejections are being throttled.
     pub fn reject_with(&self, denial: AccessDenied, event: impl FnOnce() -> AuditEvent) -> AccessDenied {
-        self.0.control.audit_rejection(self, &denial, event);
+        self.state.control.audit_rejection(self, &denial, event);
         denial
     }
 
@@ -346,7 +481,7 @@ impl Caller {
     pub fn audit(&self, event: AuditEvent) {
         let (action, subject) = (event.action(), event.subject());
         tracing::info!(by = self.name(), client = %self.origin().address, subject, "{action}");
-        let member = &self.0.control.member;
+        let member = &self.state.control.member;
         if member.has_quorum() {
             member.submit_and_forget(audit_command(self, event, None));
         }

@@ -9,21 +9,25 @@ use std::time::{Duration, Instant};
 
 use orana_core::LogThrottle;
 use orana_core::audit::{AuditEvent, LoginMethod};
-use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberHandle, wall_time};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction};
 
-use crate::account::{Account, AccountKind, Role};
+use crate::account::{Account, AccountKind};
+use crate::binding::Role;
 use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
-use crate::hash_queue::HashQueue;
-use crate::login::ConfirmedPassword;
+use crate::fair_queue::FairQueue;
+use crate::login::{ConfirmedPassword, HashLane};
 use crate::login_limiter::LoginLimiter;
 use crate::policy::AccessPolicy;
 
 /// For the rejections of one address, and for its logins. Each entry costs a write, so a flood is only counted.
 const AUDITED_PER_MINUTE: u32 = 120;
 const MAX_NOTE_BYTES: usize = 300;
+/// Each slow hash takes 19 MiB and a core. This does not follow the number of cores: after a restart, the hashes compete
+/// with the threads that serve clients, and a client that gets no login in time cannot start.
+const MAX_RUNNING_HASHES: usize = 4;
 
 /// Authenticates the clients of one member.
 pub struct AccessControl {
@@ -33,11 +37,13 @@ pub struct AccessControl {
     pub(crate) confirmed: Mutex<HashMap<String, ConfirmedPassword>>,
     /// The fingerprints of session tokens with a valid signature. Nacos clients send theirs with each request.
     pub(crate) verified_session_tokens: Mutex<HashSet<String>>,
-    pub(crate) hashes: HashQueue,
+    pub(crate) hashes: FairQueue<HashLane>,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
     rejections: Mutex<LogThrottle<IpAddr>>,
     logins: Mutex<LogThrottle<IpAddr>>,
+    /// By the hash of the token. Keeps a burst of logins from writing the same use many times.
+    token_uses: Mutex<LogThrottle<String>>,
     /// Never cleared, because the last administrator cannot be removed.
     has_seen_administrator: AtomicBool,
 }
@@ -51,11 +57,12 @@ impl AccessControl {
             policy,
             confirmed: Mutex::default(),
             verified_session_tokens: Mutex::default(),
-            hashes: HashQueue::new(),
+            hashes: FairQueue::new(MAX_RUNNING_HASHES),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),
             rejections: throttle(),
             logins: throttle(),
+            token_uses: Mutex::default(),
             has_seen_administrator: AtomicBool::new(false),
         })
     }
@@ -77,7 +84,7 @@ impl AccessControl {
 
     /// A client without credentials.
     pub fn anonymous(self: &Arc<Self>, origin: ClientOrigin) -> Caller {
-        Caller::new(self.clone(), origin, self.anonymous_role(origin), None)
+        Caller::anonymous(self.clone(), origin)
     }
 
     /// A client without a password or token. `certificate` is the common name in its verified certificate. If
@@ -124,6 +131,29 @@ impl AccessControl {
         self.member.read(|state| Account::read(state, AccountKind::User, name))
     }
 
+    pub(crate) fn service_account(&self, name: &str) -> Option<Account> {
+        self.member
+            .read(|state| Account::read(state, AccountKind::Service, name))
+    }
+
+    /// Records that a client uses its token, so that an administrator can see when the token is safe to revoke.
+    pub(crate) fn note_token_use(&self, account: &Account) {
+        let Some(token) = account.credential().filter(|_| account.kind == AccountKind::Service) else {
+            return;
+        };
+        let Some(write) = self.member.read(|state| token.record_use(state, wall_time())) else {
+            return;
+        };
+        let is_first = self
+            .token_uses
+            .lock()
+            .admit(token.hash.clone(), Instant::now())
+            .is_some();
+        if is_first {
+            self.write_if_possible(Command::of_server(CommandAction::WriteRecord(write)));
+        }
+    }
+
     /// Completes a login. That of a person is always audited, that of an application once an hour for each address
     /// and protocol adapter.
     pub(crate) fn accept(
@@ -133,7 +163,7 @@ impl AccessControl {
         method: LoginMethod,
         is_person: bool,
     ) -> Caller {
-        let caller = Caller::new(self.clone(), origin, Some(account.role), Some(account));
+        let caller = Caller::of_account(self.clone(), origin, account);
         let now = Instant::now();
         let is_news = self.limiter.lock().record_login(origin, caller.name(), now);
         if (is_news || is_person) && self.logins.lock().admit(origin.address, now).is_some() {

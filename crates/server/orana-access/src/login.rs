@@ -5,19 +5,16 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, LoginMethod};
 use orana_member::wall_time;
-use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
 use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 use crate::control::AccessControl;
 use crate::digest_md5::{DigestChallenge, DigestResponse};
-use crate::hash_queue::HashLane;
+use crate::login_limiter::{Admission, LoginAttempt};
 use crate::session_token::{SESSION_TOKEN_PREFIX, SessionKey, SessionToken};
 
-const TOKEN_USE_PRECISION: Duration = Duration::from_hours(1);
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
 const FAILURE_DELAY: Duration = Duration::from_millis(100);
 const MAX_VERIFIED_SESSION_TOKENS: usize = 50_000;
@@ -28,6 +25,15 @@ pub enum Credentials {
     Password(String, String),
     /// A token, or a session token.
     Bearer(String),
+}
+
+/// The slow hashes that wait behind each other. Guesses at one account therefore delay no other account.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum HashLane {
+    /// The logins of one user that exists.
+    Login(String),
+    /// All changes of passwords.
+    NewPassword,
 }
 
 /// What a member remembers of a password that has matched, so that many clients can reconnect at once.
@@ -88,7 +94,7 @@ impl AccessControl {
             return Ok((caller, None));
         };
         let key = match account.kind {
-            AccountKind::Token => SessionKey::of_token(password).map_err(unavailable)?,
+            AccountKind::Service => SessionKey::of_token(password).map_err(unavailable)?,
             AccountKind::User => {
                 let key = self.with_confirmed(account, |known| known.session_key.clone());
                 // The password has changed since it was checked.
@@ -112,12 +118,14 @@ impl AccessControl {
     ) -> Result<(Caller, String), AccessDenied> {
         let response = DigestResponse::parse(response);
         let name = response.field("username");
-        let checked = self.admit(origin.address, name).and_then(|()| {
+        // The response differs for each challenge, so a repeated wrong password cannot be recognized.
+        let attempt = LoginAttempt::new(origin.address, name, None);
+        let checked = self.admit(&attempt).and_then(|()| {
             let proved = self.user(name).and_then(|user| {
                 let proof = challenge.verify(&response, user.digest_md5.as_ref()?)?;
                 Some((user, proof))
             });
-            proved.ok_or_else(|| self.record_failure(origin.address, name))
+            proved.ok_or_else(|| self.record_failure(&attempt))
         });
         let (user, proof) = checked.map_err(|denial| self.reject_login(origin, name, denial))?;
         Ok((self.accept(origin, user, LoginMethod::DigestMd5, false), proof))
@@ -153,7 +161,7 @@ impl AccessControl {
     ) -> io::Result<(Account, SessionKey)> {
         let place = self.hashes.enter(HashLane::NewPassword).await?;
         let job = move || {
-            let key = user.set_password(&password, with_digest_md5)?;
+            let key = user.set_password(&password, with_digest_md5, wall_time())?;
             Ok((user, key))
         };
         place.run(job).await?
@@ -183,7 +191,8 @@ impl AccessControl {
             // The login was audited when it got this session token.
             let session = self.verify_session_token(secret);
             let (_, account) = session.ok_or_else(|| reject(AccessDenied::WrongCredentials))?;
-            return Ok(Caller::new(self.clone(), origin, Some(account.role), Some(account)));
+            self.note_token_use(&account);
+            return Ok(Caller::of_account(self.clone(), origin, account));
         };
         let started = tokio::time::Instant::now();
         match self.check_password(origin.address, name, secret).await {
@@ -210,38 +219,27 @@ impl AccessControl {
         self.anonymous(origin).reject_with(denial, event)
     }
 
-    fn admit(&self, address: IpAddr, name: &str) -> Result<(), AccessDenied> {
-        if self.limiter.lock().admits(address, name, Instant::now()) {
-            Ok(())
-        } else {
-            Err(AccessDenied::TooManyAttempts)
+    fn admit(&self, attempt: &LoginAttempt) -> Result<(), AccessDenied> {
+        match self.limiter.lock().admit(attempt, Instant::now()) {
+            Admission::Check => Ok(()),
+            Admission::KnownToFail => Err(AccessDenied::WrongCredentials),
+            Admission::Delay => Err(AccessDenied::TooManyAttempts),
         }
     }
 
-    fn record_failure(&self, address: IpAddr, name: &str) -> AccessDenied {
-        let exists = self.user(name).is_some();
-        self.limiter
-            .lock()
-            .record_failure(address, name, exists, Instant::now());
+    fn record_failure(&self, attempt: &LoginAttempt) -> AccessDenied {
+        self.limiter.lock().record_failure(attempt, Instant::now());
         AccessDenied::WrongCredentials
     }
 
+    /// A token is too long to be guessed, so no limit applies here.
     fn check_token(&self, text: &str) -> Option<Account> {
         let (name, _) = text.strip_prefix(TOKEN_PREFIX)?.rsplit_once('_')?;
-        let now = wall_time();
-        let token = self
-            .member
-            .read(|state| Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now)));
-        let mut token = token.filter(|token| is_same_secret(&token.hash, &sha256(text)))?;
-        self.note_token_use(&mut token, now);
-        Some(token)
-    }
-
-    pub(crate) fn note_token_use(&self, token: &mut Account, now: Timestamp) {
-        if token.used_at.is_none_or(|used| now - used > TOKEN_USE_PRECISION) {
-            token.used_at = Some(now);
-            self.write_if_possible(Command::of_server(CommandAction::WriteRecord(token.save())));
-        }
+        let hash = sha256(text);
+        let stored = self.service_account(name)?;
+        let account = stored.logged_in_with(wall_time(), |token| is_same_secret(&token.hash, &hash))?;
+        self.note_token_use(&account);
+        Some(account)
     }
 
     async fn check_password(
@@ -250,17 +248,20 @@ impl AccessControl {
         name: &str,
         password: &str,
     ) -> Result<Account, AccessDenied> {
-        self.admit(address, name)?;
-        let user = self.user(name).ok_or_else(|| self.record_failure(address, name))?;
-        let fast_hash = sha256(&format!("{} {password}", user.hash));
-        if self.compare_with_confirmed(address, &user, &fast_hash)? {
+        let user = self.user(name);
+        // The stored hash is a salt. It also lets a password be tried again after the account has changed.
+        let fast_hash = sha256(&format!("{} {password}", user.as_ref().map_or("", Account::hash)));
+        let attempt = LoginAttempt::new(address, name, Some(fast_hash.clone()));
+        self.admit(&attempt)?;
+        let user = user.ok_or_else(|| self.record_failure(&attempt))?;
+        if self.compare_with_confirmed(&attempt, &user, &fast_hash)? {
             return Ok(user);
         }
         let place = self.hashes.enter(HashLane::Login(user.name.clone())).await;
         let place = place.map_err(unavailable)?;
         // The jobs before this one may have confirmed the password, or used up the guesses.
-        self.admit(address, name)?;
-        if self.compare_with_confirmed(address, &user, &fast_hash)? {
+        self.admit(&attempt)?;
+        if self.compare_with_confirmed(&attempt, &user, &fast_hash)? {
             return Ok(user);
         }
         let control = self.clone();
@@ -268,10 +269,10 @@ impl AccessControl {
         // The job records its result, because its client may not wait for it.
         let job = move || {
             let Some(session_key) = user.unlock(&password).map_err(unavailable)? else {
-                return Err(control.record_failure(address, &user.name));
+                return Err(control.record_failure(&attempt));
             };
             let confirmed = ConfirmedPassword {
-                slow_hash: user.hash.clone(),
+                slow_hash: user.hash().to_owned(),
                 fast_hash,
                 session_key,
             };
@@ -282,24 +283,30 @@ impl AccessControl {
     }
 
     /// False until the slow hash has confirmed the present password once. After that, a wrong one is an error.
-    fn compare_with_confirmed(&self, address: IpAddr, user: &Account, fast_hash: &str) -> Result<bool, AccessDenied> {
+    fn compare_with_confirmed(
+        &self,
+        attempt: &LoginAttempt,
+        user: &Account,
+        fast_hash: &str,
+    ) -> Result<bool, AccessDenied> {
         match self.with_confirmed(user, |known| is_same_secret(&known.fast_hash, fast_hash)) {
             None => Ok(false),
             Some(true) => Ok(true),
-            Some(false) => Err(self.record_failure(address, &user.name)),
+            Some(false) => Err(self.record_failure(attempt)),
         }
     }
 
     fn with_confirmed<T>(&self, user: &Account, action: impl FnOnce(&ConfirmedPassword) -> T) -> Option<T> {
         let confirmed = self.confirmed.lock();
         let known = confirmed.get(&user.name);
-        known.filter(|known| known.slow_hash == user.hash).map(action)
+        known.filter(|known| known.slow_hash == user.hash()).map(action)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use orana_member::{MemberConfig, MemberHandle};
+    use orana_state::{Command, CommandAction};
 
     use super::*;
 
@@ -312,7 +319,7 @@ mod tests {
             .unwrap();
         let control = AccessControl::new(member.clone(), Default::default());
         let mut user = Account::new(AccountKind::User, "ann");
-        user.set_password("correct-horse", false).unwrap();
+        user.set_password("correct-horse", false, wall_time()).unwrap();
         let save = Command::of_server(CommandAction::WriteRecord(user.save()));
         member.propose(save).await.unwrap();
         let address = IpAddr::from([127, 0, 0, 1]);
@@ -332,12 +339,12 @@ mod tests {
             assert!(control.verify_session_token(&session_token).is_some());
         }
 
-        assert_eq!(control.hashes.completed(), 1);
+        assert_eq!(control.hashes.started(), 1);
         for (password, is_accepted) in [("correct-horse", true), ("guess", false)] {
             let checked = control.check_password(address, "ann", password).await;
             assert_eq!(checked.is_ok(), is_accepted);
         }
-        assert_eq!(control.hashes.completed(), 1);
+        assert_eq!(control.hashes.started(), 1);
         member.stop(Duration::from_secs(20)).await;
     }
 }

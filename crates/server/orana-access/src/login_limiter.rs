@@ -1,46 +1,69 @@
-//! Limits the guessing of passwords: for each address, and for each account. The delay of an account spares the
-//! addresses that have recently logged in as that account, so that a stranger cannot lock a user out.
+//! Limits the guessing of passwords. Only an address that has sent several different wrong passwords is delayed, so a
+//! stranger cannot lock an account out, and a pod with an outdated password does not block its neighbors behind NAT.
+//! Tokens and sessions never get here.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+use orana_member::address_group;
+
 use crate::account::sha256;
 use crate::caller::{ClientOrigin, ProtocolKind};
 
 const ADDRESS_WINDOW: Duration = Duration::from_secs(60);
-const MAX_FAILURES_PER_ADDRESS_AND_NAME: usize = 10;
-const MAX_FAILURES_PER_ADDRESS: usize = 60;
+const MAX_GUESSES_PER_ADDRESS: usize = 60;
+const MAX_GUESSES_PER_ADDRESS_AND_NAME: usize = 10;
+/// The same while many addresses guess at the account.
+const MAX_GUESSES_UNDER_ATTACK: usize = 3;
 
-/// After this number of failures from unknown addresses, each further one delays the next attempt.
-const FREE_FAILURES_PER_ACCOUNT: u32 = 20;
-/// Short, because a new pod with the right password must find a gap between the failures of a misconfigured one.
-const ACCOUNT_DELAY: Duration = Duration::from_secs(2);
-/// The failures of an account are forgotten after this time without one.
+/// An account counts as attacked after this many guesses from all addresses together.
+const ATTACK_GUESSES: u32 = 20;
+/// The guesses at an account are forgotten after this time without one.
 const ACCOUNT_WINDOW: Duration = Duration::from_secs(600);
 
-const KNOWN_ADDRESS_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
 /// Applications with basic authentication log in with each request.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// For the tables of failures. Accounts that exist always have a place.
 const MAX_FAILING_ENTRIES: usize = 10_000;
-const MAX_KNOWN_ADDRESSES: usize = 100_000;
+const MAX_AUDITED_LOGINS: usize = 100_000;
 const PURGE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Names are hashed, because a wrong name can be long, or be a password.
 #[derive(Default)]
 pub(crate) struct LoginLimiter {
     addresses: HashMap<IpAddr, AddressFailures>,
+    /// By the hash of the name. Invented names are treated like real ones, so that responses do not tell them apart.
     accounts: HashMap<String, AccountFailures>,
-    known: HashMap<(String, IpAddr), KnownAddress>,
+    audited_at: HashMap<(String, IpAddr, ProtocolKind), Instant>,
     purged_at: Option<Instant>,
+}
+
+/// One login with a password.
+pub(crate) struct LoginAttempt {
+    address: IpAddr,
+    guess: Guess,
+}
+
+#[derive(Clone, PartialEq)]
+struct Guess {
+    /// Hashed, because a wrong name can be long, or be a password.
+    name: String,
+    /// A hash that is equal for equal passwords. `None` if the mechanism does not reveal that.
+    password: Option<String>,
+}
+
+/// What happens to a [`LoginAttempt`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    Check,
+    /// The address has just sent the same wrong password, so it needs no slow hash and is not another guess.
+    KnownToFail,
+    Delay,
 }
 
 struct AddressFailures {
     since: Instant,
-    /// One for each failure.
-    names: Vec<String>,
+    guesses: Vec<Guess>,
 }
 
 struct AccountFailures {
@@ -48,79 +71,89 @@ struct AccountFailures {
     last: Instant,
 }
 
-struct KnownAddress {
-    last_login: Instant,
-    audited_at: [Option<Instant>; ProtocolKind::ALL.len()],
+impl LoginAttempt {
+    pub(crate) fn new(address: IpAddr, name: &str, password_hash: Option<String>) -> LoginAttempt {
+        LoginAttempt {
+            address: address_group(address),
+            guess: Guess {
+                name: sha256(name),
+                password: password_hash,
+            },
+        }
+    }
+
+    fn repeats(&self, guesses: &[Guess]) -> bool {
+        self.guess.password.is_some() && guesses.contains(&self.guess)
+    }
+}
+
+/// Makes room in a full table by dropping its older half. Refusing new entries would leave their guesses uncounted.
+fn evict_if_full<K, V>(table: &mut HashMap<K, V>, time_of: impl Fn(&V) -> Instant) {
+    if table.len() < MAX_FAILING_ENTRIES {
+        return;
+    }
+    let mut times: Vec<Instant> = table.values().map(&time_of).collect();
+    let (_, median, _) = times.select_nth_unstable(table.len() / 2);
+    table.retain(|_, entry| time_of(entry) > *median);
 }
 
 impl LoginLimiter {
-    pub(crate) fn admits(&self, address: IpAddr, name: &str, now: Instant) -> bool {
-        let name = sha256(name);
-        let is_blocked = self.addresses.get(&address).is_some_and(|failures| {
-            let of_name = failures.names.iter().filter(|failed| **failed == name);
-            now < failures.since + ADDRESS_WINDOW
-                && (failures.names.len() >= MAX_FAILURES_PER_ADDRESS
-                    || of_name.count() >= MAX_FAILURES_PER_ADDRESS_AND_NAME)
-        });
-        let is_delayed = self
-            .accounts
-            .get(&name)
-            .is_some_and(|failures| failures.count >= FREE_FAILURES_PER_ACCOUNT && now < failures.last + ACCOUNT_DELAY);
-        !is_blocked && (!is_delayed || self.is_known(address, &name, now))
+    pub(crate) fn admit(&self, attempt: &LoginAttempt, now: Instant) -> Admission {
+        let failures = self.addresses.get(&attempt.address);
+        let Some(failures) = failures.filter(|failures| now < failures.since + ADDRESS_WINDOW) else {
+            return Admission::Check;
+        };
+        if attempt.repeats(&failures.guesses) {
+            return Admission::KnownToFail;
+        }
+        let name = &attempt.guess.name;
+        let account = self.accounts.get(name);
+        let limit = if account.is_some_and(|account| account.count >= ATTACK_GUESSES) {
+            MAX_GUESSES_UNDER_ATTACK
+        } else {
+            MAX_GUESSES_PER_ADDRESS_AND_NAME
+        };
+        let of_name = failures.guesses.iter().filter(|guess| guess.name == *name);
+        if of_name.count() >= limit || failures.guesses.len() >= MAX_GUESSES_PER_ADDRESS {
+            Admission::Delay
+        } else {
+            Admission::Check
+        }
     }
 
-    /// Invented names are delayed like real ones, so that the answers do not tell them apart.
-    pub(crate) fn record_failure(&mut self, address: IpAddr, name: &str, account_exists: bool, now: Instant) {
+    pub(crate) fn record_failure(&mut self, attempt: &LoginAttempt, now: Instant) {
         self.purge(now);
-        let name = sha256(name);
-        if self.addresses.len() < MAX_FAILING_ENTRIES || self.addresses.contains_key(&address) {
-            let fresh = || AddressFailures {
-                since: now,
-                names: Vec::new(),
-            };
-            let failures = self.addresses.entry(address).or_insert_with(fresh);
-            if now >= failures.since + ADDRESS_WINDOW {
-                *failures = fresh();
-            }
-            failures.names.push(name.clone());
+        if !self.addresses.contains_key(&attempt.address) {
+            evict_if_full(&mut self.addresses, |failures| failures.since);
         }
-        let has_resource = account_exists || self.accounts.len() < MAX_FAILING_ENTRIES;
-        // After a change of the password, the old pods of an application must not delay the new ones.
-        if has_resource && !self.is_known(address, &name, now) {
-            let failures = self
-                .accounts
-                .entry(name)
-                .or_insert(AccountFailures { count: 0, last: now });
-            failures.count = failures.count.saturating_add(1);
-            failures.last = now;
+        evict_if_full(&mut self.accounts, |failures| failures.last);
+        let fresh = || AddressFailures {
+            since: now,
+            guesses: Vec::new(),
+        };
+        let failures = self.addresses.entry(attempt.address).or_insert_with(fresh);
+        if now >= failures.since + ADDRESS_WINDOW {
+            *failures = fresh();
         }
+        if attempt.repeats(&failures.guesses) {
+            return;
+        }
+        failures.guesses.push(attempt.guess.clone());
+        let account = self.accounts.entry(attempt.guess.name.clone());
+        let account = account.or_insert(AccountFailures { count: 0, last: now });
+        account.count = account.count.saturating_add(1);
+        account.last = now;
     }
 
     /// Returns whether this login is news for the audit log.
     pub(crate) fn record_login(&mut self, origin: ClientOrigin, name: &str, now: Instant) -> bool {
         self.purge(now);
-        let key = (sha256(name), origin.address);
-        if self.known.len() >= MAX_KNOWN_ADDRESSES && !self.known.contains_key(&key) {
-            return true;
-        }
-        let known = self.known.entry(key).or_insert(KnownAddress {
-            last_login: now,
-            audited_at: Default::default(),
-        });
-        known.last_login = now;
-        let Some(audited_at) = known.audited_at.get_mut(origin.protocol as usize) else {
-            return true;
-        };
-        let is_news = audited_at.is_none_or(|at| now >= at + AUDIT_INTERVAL);
-        if is_news {
-            *audited_at = Some(now);
+        let key = (name.to_owned(), origin.address, origin.protocol);
+        let is_news = self.audited_at.get(&key).is_none_or(|at| now >= *at + AUDIT_INTERVAL);
+        if is_news && self.audited_at.len() < MAX_AUDITED_LOGINS {
+            self.audited_at.insert(key, now);
         }
         is_news
-    }
-
-    fn is_known(&self, address: IpAddr, hashed_name: &str, now: Instant) -> bool {
-        let known = self.known.get(&(hashed_name.to_owned(), address));
-        known.is_some_and(|known| now < known.last_login + KNOWN_ADDRESS_LIFETIME)
     }
 
     fn purge(&mut self, now: Instant) {
@@ -131,8 +164,7 @@ impl LoginLimiter {
         self.addresses
             .retain(|_, failures| now < failures.since + ADDRESS_WINDOW);
         self.accounts.retain(|_, failures| now < failures.last + ACCOUNT_WINDOW);
-        self.known
-            .retain(|_, known| now < known.last_login + KNOWN_ADDRESS_LIFETIME);
+        self.audited_at.retain(|_, at| now < *at + AUDIT_INTERVAL);
     }
 }
 
@@ -154,39 +186,63 @@ mod tests {
         }
     }
 
-    #[test]
-    fn failures_block_one_account_at_one_address_for_a_minute() {
-        let mut limiter = LoginLimiter::default();
-        let now = Instant::now();
-        for _ in 0..MAX_FAILURES_PER_ADDRESS_AND_NAME {
-            assert!(limiter.admits(address(1), "ada", now));
-            limiter.record_failure(address(1), "ada", true, now);
+    fn attempt(number: u32, name: &str, password: impl ToString) -> LoginAttempt {
+        LoginAttempt::new(address(number), name, Some(password.to_string()))
+    }
+
+    /// Returns how many of the wrong passwords are checked.
+    fn guess(limiter: &mut LoginLimiter, number: u32, passwords: impl Iterator<Item = u32>, now: Instant) -> usize {
+        let mut checked = 0;
+        for password in passwords {
+            let attempt = attempt(number, "ada", password);
+            if limiter.admit(&attempt, now) == Admission::Check {
+                limiter.record_failure(&attempt, now);
+                checked += 1;
+            }
         }
-        assert!(!limiter.admits(address(1), "ada", now));
-        assert!(limiter.admits(address(2), "ada", now) && limiter.admits(address(1), "bob", now));
-        assert!(limiter.admits(address(1), "ada", now + ADDRESS_WINDOW));
+        checked
     }
 
     #[test]
-    fn many_addresses_share_the_delay_of_an_account_but_its_owner_is_exempt() {
+    fn guesses_delay_one_account_at_one_address_for_a_minute() {
+        let mut limiter = LoginLimiter::default();
+        let now = Instant::now();
+        assert_eq!(guess(&mut limiter, 1, 0..100, now), MAX_GUESSES_PER_ADDRESS_AND_NAME);
+        for (number, name, later, expected) in [
+            (1, "ada", Duration::ZERO, Admission::Delay),
+            (2, "ada", Duration::ZERO, Admission::Check),
+            (1, "bob", Duration::ZERO, Admission::Check),
+            (1, "ada", ADDRESS_WINDOW, Admission::Check),
+        ] {
+            assert_eq!(limiter.admit(&attempt(number, name, "right"), now + later), expected);
+        }
+    }
+
+    #[test]
+    fn a_repeated_wrong_password_counts_once_even_during_an_attack() {
+        let mut limiter = LoginLimiter::default();
+        let now = Instant::now();
+        for number in 10..50 {
+            guess(&mut limiter, number, 0..100, now);
+        }
+        assert_eq!(guess(&mut limiter, 1, std::iter::repeat_n(7, 1_000), now), 1);
+        assert_eq!(limiter.admit(&attempt(1, "ada", "right"), now), Admission::Check);
+    }
+
+    #[test]
+    fn an_attack_from_more_addresses_than_the_table_holds_stays_limited_and_spares_a_new_address() {
         let mut limiter = LoginLimiter::default();
         let start = Instant::now();
-        limiter.record_login(origin(ProtocolKind::Nacos, 0), "ada", start);
-        // Invented names do not take the place of a real one.
-        for number in 0..2 * MAX_FAILING_ENTRIES as u32 {
-            limiter.record_failure(address(1000 + number), &number.to_string(), false, start);
+        for number in 1..2 * MAX_FAILING_ENTRIES as u32 {
+            let now = start + Duration::from_micros(number.into());
+            let checked = guess(&mut limiter, number, 0..4, now);
+            assert!(
+                checked == MAX_GUESSES_UNDER_ATTACK || number < ATTACK_GUESSES,
+                "{number}"
+            );
+            assert_eq!(limiter.admit(&attempt(0, "ada", "right"), now), Admission::Check);
         }
-        let mut answered = 0;
-        for guess in 0..2000 {
-            let now = start + Duration::from_micros(2500) * guess;
-            let stranger = address(1 + guess % 200);
-            if limiter.admits(stranger, "ada", now) {
-                limiter.record_failure(stranger, "ada", true, now);
-                answered += 1;
-            }
-            assert!(limiter.admits(address(0), "ada", now) && limiter.admits(stranger, "bob", now));
-        }
-        assert_eq!(answered, FREE_FAILURES_PER_ACCOUNT + 2);
+        assert!(limiter.addresses.len() <= MAX_FAILING_ENTRIES);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The settings that decide what a client may do before it has an account.
 
-use crate::account::Role;
+use crate::binding::Role;
 use crate::caller::{ClientOrigin, ProtocolKind};
 
 /// The settings of the access control.

@@ -17,7 +17,7 @@ const READ_PREFIX: &str = "read:";
 ///
 /// Each of the two sets allows a place if it matches a `path`, or one pattern of each other kind that is present. A
 /// `namespace` also limits the paths. The set for reading has the namespaces of the other one unless it names its own.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AccessScopes(Vec<String>);
 
 /// The patterns for writing, or those for reading only.

@@ -7,6 +7,7 @@
 //! The end of the idle time moves while the user works, and the server has no password then. So a second, cheap
 //! signature with the stored hash covers the whole session token. It is worthless without the first one.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +15,19 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_core::Timestamp;
-use orana_state::{Area, RecordWrite, State};
+use orana_state::{Area, CorruptRecord, Record, RecordWrite, State, Zxid};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use ring::{digest, hmac};
 use serde::{Deserialize, Serialize};
 
 use crate::account::{Account, AccountKind, sha256};
+use crate::credential::Credential;
 
 pub(crate) const SESSION_TOKEN_PREFIX: &str = "session.";
 const IDLE_TIMEOUT: Duration = Duration::from_hours(12);
 const LIFETIME: Duration = Duration::from_hours(7 * 24);
+/// With more logouts than this, the oldest of them also closes the sessions that the account started before it.
+const MAX_CLOSED_SESSIONS: usize = 100;
 
 /// The content of a session token.
 #[derive(Serialize, Deserialize)]
@@ -34,6 +38,15 @@ pub struct SessionToken {
     expires_at: Timestamp,
     /// Signs kind, name and start with the [`SessionKey`].
     proof: String,
+}
+
+/// The sessions that one account has closed, by the times at which they started. Its size is bounded, so a loop of
+/// logins and logouts cannot fill the state.
+#[derive(Default, Serialize, Deserialize)]
+struct ClosedSessions {
+    /// All sessions up to this time are closed.
+    through: Option<Timestamp>,
+    later: BTreeSet<Timestamp>,
 }
 
 /// The key with which an account signs its logins. It exists only in the memory of a member that has seen the
@@ -75,12 +88,10 @@ impl SessionKey {
     }
 }
 
-/// Whether the [`SessionKey`] of the account has signed the text.
-pub(crate) fn is_signature(account: &Account, text: &str, signature: &str) -> bool {
-    let key = account
-        .session_key
-        .as_ref()
-        .and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
+/// Whether the [`SessionKey`] of the credential has signed the text.
+pub(crate) fn is_signature(credential: &Credential, text: &str, signature: &str) -> bool {
+    let key = credential.session_key.as_ref();
+    let key = key.and_then(|key| URL_SAFE_NO_PAD.decode(key).ok());
     let (Some(key), Ok(signature)) = (key, URL_SAFE_NO_PAD.decode(signature)) else {
         return false;
     };
@@ -89,8 +100,8 @@ pub(crate) fn is_signature(account: &Account, text: &str, signature: &str) -> bo
         .is_ok()
 }
 
-fn key(account: &Account) -> hmac::Key {
-    hmac::Key::new(hmac::HMAC_SHA256, account.hash.as_bytes())
+fn key(stored_hash: &str) -> hmac::Key {
+    hmac::Key::new(hmac::HMAC_SHA256, stored_hash.as_bytes())
 }
 
 impl SessionToken {
@@ -98,7 +109,7 @@ impl SessionToken {
     pub fn extend(mut self, account: &Account, now: Timestamp) -> String {
         self.expires_at = (now + IDLE_TIMEOUT).min(self.started_at + LIFETIME);
         let content = serde_json::to_vec(&self).unwrap_or_default();
-        let signature = hmac::sign(&key(account), &content);
+        let signature = hmac::sign(&key(account.hash()), &content);
         format!(
             "{SESSION_TOKEN_PREFIX}{}.{}",
             URL_SAFE_NO_PAD.encode(content),
@@ -115,38 +126,59 @@ impl SessionToken {
             URL_SAFE_NO_PAD.decode(signature).ok()?,
         );
         let session_token: SessionToken = serde_json::from_slice(&content).ok()?;
-        let account = Account::read(state, session_token.kind, &session_token.name)
-            .filter(|account| account.is_current(state, now))?;
-        hmac::verify(&key(&account), &content, &signature).ok()?;
-        (now < session_token.expires_at && state.record(Area::ClosedSessions, &[&session_token.id()]).is_none())
-            .then_some((session_token, account))
+        let account = Account::read(state, session_token.kind, &session_token.name)?;
+        let is_signer = |credential: &Credential| hmac::verify(&key(&credential.hash), &content, &signature).is_ok();
+        let account = account.logged_in_with(now, is_signer)?;
+        let closed = ClosedSessions::load(state, &account.key()).ok()?;
+        let is_closed = closed.is_some_and(|closed| closed.value.contains(session_token.started_at));
+        (now < session_token.expires_at && !is_closed).then_some((session_token, account))
     }
 
     pub(crate) fn is_signed_by(&self, account: &Account) -> bool {
-        is_signature(account, &self.login(), &self.proof)
+        let credential = account.credential();
+        credential.is_some_and(|credential| is_signature(credential, &self.login(), &self.proof))
     }
 
     /// Stands for everything that [`SessionToken::is_signed_by`] looks at.
     pub(crate) fn fingerprint(&self, account: &Account) -> String {
-        let key = account.session_key.as_deref().unwrap_or_default();
-        sha256(&format!("{key} {} {}", self.login(), self.proof))
+        let key = account
+            .credential()
+            .and_then(|credential| credential.session_key.as_deref());
+        sha256(&format!("{} {} {}", key.unwrap_or_default(), self.login(), self.proof))
     }
 
     fn login(&self) -> String {
         format!("{:?} {} {}", self.kind, self.name, self.started_at)
     }
 
-    /// The write that ends the session on all members.
-    pub fn end(&self) -> RecordWrite {
-        RecordWrite::new(
-            Area::ClosedSessions,
-            &[&self.id()],
-            Some((self.started_at + LIFETIME).to_string().into()),
-        )
+    /// The write that ends the session on all members. It is rejected if the account has closed another one since `state`.
+    ///
+    /// # Errors
+    /// If the record of the account's closed sessions cannot be read.
+    pub fn end(&self, account: &Account, state: &State) -> Result<RecordWrite, CorruptRecord> {
+        let stored = ClosedSessions::load(state, &account.key())?;
+        let changed = stored.as_ref().map_or(Zxid(0), |stored| stored.changed);
+        let mut closed = stored.map(|stored| stored.value).unwrap_or_default();
+        closed.insert(self.started_at);
+        Ok(closed.put(&account.key()).expecting(changed))
+    }
+}
+
+impl Record for ClosedSessions {
+    const AREA: Area = Area::ClosedSessions;
+    const VERSION: u8 = 1;
+}
+
+impl ClosedSessions {
+    fn contains(&self, started_at: Timestamp) -> bool {
+        Some(started_at) <= self.through || self.later.contains(&started_at)
     }
 
-    fn id(&self) -> String {
-        sha256(&format!("{} {}", self.name, self.started_at))
+    fn insert(&mut self, started_at: Timestamp) {
+        self.later.insert(started_at);
+        if self.later.len() > MAX_CLOSED_SESSIONS {
+            self.through = self.through.max(self.later.pop_first());
+        }
     }
 }
 
@@ -170,8 +202,8 @@ mod tests {
 
     #[test]
     fn a_session_ends_after_twelve_idle_hours_or_seven_days() {
-        let mut account = Account::new(AccountKind::Token, "a");
-        let key = SessionKey::of_token(&account.draw_token().unwrap()).unwrap();
+        let mut account = Account::new(AccountKind::Service, "a");
+        let key = SessionKey::of_token(&account.add_token(None, Timestamp::UNIX_EPOCH).unwrap()).unwrap();
         let state = store(&account);
         let mut text = key.issue(&account, Timestamp::UNIX_EPOCH);
         let mut now = Timestamp::UNIX_EPOCH;
@@ -185,17 +217,44 @@ mod tests {
     }
 
     #[test]
+    fn any_number_of_logouts_takes_bounded_space_and_reopens_no_session() {
+        let start = Timestamp::UNIX_EPOCH;
+        let mut account = Account::new(AccountKind::Service, "a");
+        let key = SessionKey::of_token(&account.add_token(None, start).unwrap()).unwrap();
+        let mut state = store(&account);
+        let issue = |second| key.issue(&account, start + Duration::from_secs(second));
+        let kept = issue(1_250);
+        let closed: Vec<String> = (1_000..1_300).filter(|second| *second != 1_250).map(issue).collect();
+        let mut sizes = Vec::new();
+        for text in &closed {
+            let (session_token, account) = SessionToken::open(text, &state, start).unwrap();
+            let write = session_token.end(&account, &state).unwrap();
+            state.apply_command(&Command::of_server(CommandAction::WriteRecord(write)), &mut Vec::new());
+            sizes.push(state.memory_bytes());
+        }
+        assert_eq!(sizes.last(), sizes.get(MAX_CLOSED_SESSIONS));
+        assert!(
+            closed
+                .iter()
+                .all(|text| SessionToken::open(text, &state, start).is_none())
+        );
+        assert!(is_valid(&kept, &state));
+    }
+
+    #[test]
     fn the_stored_account_makes_no_session_token() {
         let mut user = Account::new(AccountKind::User, "ada");
-        let user_key = user.set_password("correct-horse", false).unwrap();
-        let mut token = Account::new(AccountKind::Token, "ada");
-        let token_key = SessionKey::of_token(&token.draw_token().unwrap()).unwrap();
+        let user_key = user
+            .set_password("correct-horse", false, Timestamp::UNIX_EPOCH)
+            .unwrap();
+        let mut token = Account::new(AccountKind::Service, "ada");
+        let token_key = SessionKey::of_token(&token.add_token(None, Timestamp::UNIX_EPOCH).unwrap()).unwrap();
         for (account, key) in [(user, user_key), (token, token_key)] {
             let state = store(&account);
             let genuine = key.issue(&account, Timestamp::UNIX_EPOCH);
             assert!(is_valid(&genuine, &state));
 
-            for stored in [&account.hash, account.session_key.as_ref().unwrap()] {
+            for stored in [account.hash(), account.credentials[0].session_key.as_ref().unwrap()] {
                 let guess = SessionKey::of_seed(&URL_SAFE_NO_PAD.decode(stored).unwrap()).unwrap();
                 assert!(!is_valid(&guess.issue(&account, Timestamp::UNIX_EPOCH), &state));
             }

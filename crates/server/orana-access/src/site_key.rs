@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use orana_member::wall_time;
 
-use crate::account::{Account, AccountKind, Role, TOKEN_PREFIX};
+use crate::account::{Account, TOKEN_PREFIX};
 use crate::caller::{AccessDenied, Caller, ClientOrigin};
 use crate::control::AccessControl;
 use crate::session_token::{SessionKey, is_signature};
@@ -35,7 +35,7 @@ pub fn site_key_of_token(token: &str) -> io::Result<String> {
 }
 
 impl AccessControl {
-    /// Checks the key of a link. The caller has the patterns of the token, and at most the role `viewer`. Only a
+    /// Checks the key of a link. The caller has the scopes of the token, and at most the role `reader`. Only a
     /// rejection is audited, because a follower asks without a pause.
     ///
     /// # Errors
@@ -46,20 +46,14 @@ impl AccessControl {
         }
         let token = self.token_of_site_key(key);
         let token = token.ok_or_else(|| self.reject_login(origin, "", AccessDenied::WrongCredentials))?;
-        let role = token.role.min(Role::Viewer);
-        Ok(Caller::new(self.clone(), origin, Some(role), Some(token)))
+        Ok(Caller::of_site_link(self.clone(), origin, token))
     }
 
     fn token_of_site_key(&self, key: &str) -> Option<Account> {
         let (name, signature) = key.strip_prefix(SITE_KEY_PREFIX)?.rsplit_once('.')?;
-        let now = wall_time();
-        let mut token = self.member.read(|state| {
-            Account::read(state, AccountKind::Token, name).filter(|token| token.is_current(state, now))
-        })?;
-        if !is_signature(&token, SIGNED_TEXT, signature) {
-            return None;
-        }
-        self.note_token_use(&mut token, now);
-        Some(token)
+        let stored = self.service_account(name)?;
+        let account = stored.logged_in_with(wall_time(), |token| is_signature(token, SIGNED_TEXT, signature))?;
+        self.note_token_use(&account);
+        Some(account)
     }
 }

@@ -169,8 +169,7 @@ impl Catalog {
         id: &str,
         write: RecordWrite,
     ) -> Result<(), CatalogError> {
-        caller.require(role, event.action(), id)?;
-        caller.check_path("*", "/")?;
+        caller.assume(role, event.action(), id)?.check_path("*", "/")?;
         let change = AuditedChange {
             note: Some(AuditNote::new(event, None)),
             records: vec![write],

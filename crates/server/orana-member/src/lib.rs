@@ -40,7 +40,7 @@ pub use leases::lost_connections::{ConnectionLoss, LostLease};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use limits::state_limit::{NamespaceQuotas, StateLimits, StateUsage};
-pub use limits::subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget};
+pub use limits::subscription_budget::{ClientShare, Reservation, ShareExceeded, SubscriptionBudget, address_group};
 pub use local_member::MemberStatus;
 pub use member_handle::MemberHandle;
 pub use pacing::{PushCost, PushPacer, TopicPace};

@@ -14,6 +14,7 @@ use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
 
 use crate::governance::ChangedLines;
+use crate::limits::wait_for_turn;
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
@@ -130,7 +131,7 @@ pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> 
     if caller.is_guest() || (names_hidden_node(state, entry) && !caller.overrides_acls()) {
         return false;
     }
-    caller.scopes().is_none()
+    caller.reads_everywhere()
         || entry.user == caller.name()
         || (!entry.configs.is_empty() && entry.configs.iter().all(sees))
 }
@@ -198,8 +199,10 @@ impl Operations {
 
     /// The entries that follow the revision `after`.
     pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> OperationResult<AuditStreamPage> {
+        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
+            let _permit = permit;
             let state = operations.member.clone_state();
             let entries = state.audit_log_after(Zxid(after), STREAM_PAGE_SIZE);
             let last = entries.get(STREAM_PAGE_SIZE - 1).map_or(state.zxid(), |last| last.zxid);
@@ -271,8 +274,10 @@ impl Operations {
         } else {
             describe_row
         };
+        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
+            let _permit = permit;
             let state = operations.member.clone_state();
             let entries = query.search(&state, &caller, is_wanted);
             Ok(AuditLog {

@@ -84,9 +84,8 @@ impl Operations {
 
     fn remove_old_records(&self, now: Timestamp) {
         let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
-        for area in [Area::IdempotencyKeys, Area::ClosedSessions] {
-            removals.extend(self.due_timers(area, now).into_iter().map(|timer| timer.removal));
-        }
+        let expired_keys = self.due_timers(Area::IdempotencyKeys, now);
+        removals.extend(expired_keys.into_iter().map(|timer| timer.removal));
         for removal in removals {
             self.member
                 .submit_and_forget(Command::of_server(CommandAction::WriteRecord(removal)));

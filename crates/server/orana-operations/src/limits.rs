@@ -1,25 +1,34 @@
-//! Limits how many operations of each kind run concurrently.
+//! Limits how many operations of each kind run concurrently. Accounts take turns, so none can keep the others waiting.
 
-use std::sync::Arc;
+use orana_access::{Caller, FairQueue, JobPermit};
 
-use tokio::sync::Semaphore;
+use crate::{OperationError, OperationResult};
 
-/// The semaphores of one server. They are never closed.
+/// The queues of one server, each with one lane per [`Caller::name`].
 pub(crate) struct OperationLimits {
     /// Concurrent saves would all pass the draft quota before the first one is applied.
-    pub(crate) draft_saves: Arc<Semaphore>,
+    pub(crate) draft_saves: FairQueue,
     /// An import, export, clone or comparison holds several copies of its configs in memory.
-    pub(crate) transfers: Arc<Semaphore>,
+    pub(crate) transfers: FairQueue,
     /// Keeps many Prometheus servers that poll a large registry from using more than one thread.
-    pub(crate) target_listings: Arc<Semaphore>,
+    pub(crate) target_listings: FairQueue,
+    /// Describing an entry compares two versions line by line, which can take tens of megabytes.
+    pub(crate) audit_reads: FairQueue,
 }
 
 impl Default for OperationLimits {
     fn default() -> OperationLimits {
         OperationLimits {
-            draft_saves: Arc::new(Semaphore::new(1)),
-            transfers: Arc::new(Semaphore::new(2)),
-            target_listings: Arc::new(Semaphore::new(1)),
+            draft_saves: FairQueue::new(1),
+            transfers: FairQueue::new(2),
+            target_listings: FairQueue::new(1),
+            audit_reads: FairQueue::new(2),
         }
     }
+}
+
+/// Waits until an operation of this caller may run.
+pub(crate) async fn wait_for_turn(queue: &FairQueue, caller: &Caller) -> OperationResult<JobPermit> {
+    let permit = queue.acquire(caller.name().to_owned()).await;
+    permit.map_err(OperationError::internal)
 }

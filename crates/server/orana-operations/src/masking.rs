@@ -3,17 +3,29 @@
 use std::borrow::Cow;
 use std::collections::HashSet;
 
-use orana_access::{Caller, Role};
+use orana_access::Caller;
 pub(crate) use orana_api::MASK;
 use orana_api::{ContentBytes, Message, masked_lines, message};
+use orana_catalog::{ConfigId, Service};
 pub(crate) use orana_core::is_secret_name;
 use orana_core::{ServiceUrl, mentions_secret};
+use orana_state::registration::PUBLIC_NAMESPACE;
+
+use crate::{OperationError, OperationResult};
 
 /// They end the name in a line.
 const SEPARATORS: [char; 3] = ['=', ':', '>'];
 
-pub(crate) fn sees_secrets(caller: &Caller) -> bool {
-    caller.role() >= Some(Role::Operator)
+pub(crate) fn sees_config_secrets(caller: &Caller, id: &ConfigId) -> bool {
+    caller.sees_secrets(|reader| id.is_visible(&[], reader))
+}
+
+pub(crate) fn sees_service_secrets(caller: &Caller, service: &Service) -> bool {
+    caller.sees_secrets(|reader| service.is_visible(reader))
+}
+
+pub(crate) fn sees_node_secrets(caller: &Caller, path: &str) -> bool {
+    caller.sees_secrets(|reader| reader.sees(PUBLIC_NAMESPACE, path))
 }
 
 /// Leaves out the parameters of a URL in the name of a node, if they may have a secret.
@@ -131,16 +143,31 @@ pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> Conten
     masked.into()
 }
 
-/// The finding for a write that adds the mask. Its text was probably read as a viewer.
-pub(crate) fn find_added_mask(key: &str, before: &str, after: &str) -> Option<Message> {
+/// Checks content that replaces `before` for masks that were copied from a viewer's page. Returns a warning for a new
+/// line that only looks masked.
+///
+/// # Errors
+/// If a secret in `before` would be replaced by its mask.
+pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> OperationResult<Option<Message>> {
     let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
-    let (number, _) = masked_lines(after).find(|(_, line)| !known.contains(line))?;
-    Some(message!(
-        AddsMask,
-        "line {line} of `{key}` has the mask that viewers see instead of a secret; clients would get the mask",
-        line = number,
-        key = key
-    ))
+    let added = Vec::from_iter(masked_lines(after).filter(|(_, line)| !known.contains(line)));
+    let describe = |(number, _): &(usize, &str)| {
+        message!(
+            AddsMask,
+            "line {line} of `{key}` has the mask that viewers see instead of a secret; clients would get the mask",
+            line = number,
+            key = key
+        )
+    };
+    if added.is_empty() {
+        return Ok(None);
+    }
+    let shown_to_viewers = mask_text(before, false);
+    let masked: HashSet<&str> = masked_lines(&shown_to_viewers).map(|(_, line)| line).collect();
+    match added.iter().find(|(_, line)| masked.contains(line)) {
+        Some(written_back) => Err(OperationError::invalid("content", describe(written_back))),
+        None => Ok(added.first().map(describe)),
+    }
 }
 
 #[cfg(test)]

@@ -368,8 +368,21 @@ fn check_secrets(state: &State) -> Vec<Diagnostic> {
             message!(HintDigestMd5, "Protect data directories and backups."),
         ));
     }
-    let tokens = Account::all(state, AccountKind::Token);
-    let endless = tokens.iter().filter(|token| token.expires_at.is_none()).count();
+    let short = users.iter().filter(|user| user.has_short_password).count();
+    if short > 0 {
+        diagnostics.push(warning(
+            area_target(DiagnosticArea::Users),
+            message!(
+                CheckShortPasswords,
+                "Applications with a short password: {count}.",
+                count = short
+            ),
+            message!(HintShortPasswords, "Move these applications to service accounts."),
+        ));
+    }
+    let service_accounts = Account::all(state, AccountKind::Service);
+    let tokens = service_accounts.iter().flat_map(|account| &account.credentials);
+    let endless = tokens.filter(|token| token.expires_at.is_none()).count();
     if endless > 0 {
         let text = message!(
             CheckEndlessTokens,

@@ -267,6 +267,7 @@ impl ServerConfig {
                     given: match key.field {
                         // A wrong recipient may be the secret key.
                         SettingField::SuperDigest(_) | SettingField::Recipients(_) => "(not shown)".to_owned(),
+                        SettingField::HttpUrl(_) if setting.text.contains('@') => "(not shown)".to_owned(),
                         _ => setting.text.clone(),
                     },
                     expected,

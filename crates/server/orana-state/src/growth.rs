@@ -70,7 +70,7 @@ impl<'c> Growth<'c> {
 }
 
 /// The namespace of the config or canary release whose content is at `path`.
-fn namespace_of_config(path: &str) -> &str {
+pub(crate) fn namespace_of_config(path: &str) -> &str {
     path.strip_prefix(history::CONFIG_AREA_PATH)
         .or_else(|| path.strip_prefix(history::CANARY_AREA_PATH))
         .and_then(|names| names.split_once('/'))

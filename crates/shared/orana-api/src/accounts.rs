@@ -1,28 +1,74 @@
-//! Users, tokens, the first administrator, and sessions. Types with a secret do not implement `Debug`.
+//! Users, service accounts, their role bindings, the first administrator, and sessions. Types with a secret do not implement `Debug`.
+
+use std::fmt;
+use std::str::FromStr;
 
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Page, TextList, TimeSpan};
+use crate::{Page, TextList, TimeSpan, parse_term};
 
 /// The permissions of an account. From `viewer` on, each role includes the previous ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// For the token of a deployment: starts, watches and ends the drains of its own instances, and reads nothing else.
+    /// For a deployment: starts, watches and ends the drains of its own instances, and reads nothing else.
     Drainer,
-    /// Reads, and makes dry runs.
+    /// Reads in the console and the operator API, with secrets masked, and makes dry runs.
     #[default]
     Viewer,
+    /// Also reads secrets, and can therefore read through the client protocols.
+    Reader,
     /// For applications: also registers, and writes through the protocols of the clients.
     Client,
     /// Also drains, changes rules and configurations through the API, and makes test calls.
     Operator,
-    /// Also changes users, tokens and the members of the cluster.
+    /// Also manages accounts and the members of the cluster.
     Admin,
 }
 display_as_name!(Role);
+
+/// A role together with the scopes in which it applies. As text, it is `ROLE` or `ROLE=SCOPE,SCOPE`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RoleBinding {
+    /// The role.
+    pub role: Role,
+    /// Scopes such as `namespace:test`, `service:shop*` or `read:service:bank`; empty for everywhere.
+    #[serde(default)]
+    pub scopes: Vec<String>,
+}
+
+impl fmt::Display for RoleBinding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.scopes[..] {
+            [] => write!(f, "{}", self.role),
+            scopes => write!(f, "{}={}", self.role, scopes.join(",")),
+        }
+    }
+}
+
+impl FromStr for RoleBinding {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<RoleBinding, &'static str> {
+        const EXPECTED: &str = "expected ROLE or ROLE=SCOPE,SCOPE, such as operator=namespace:test";
+        let (role, scopes) = match text.split_once('=') {
+            Some((role, scopes)) => (role, Some(TextList::split(scopes).0)),
+            None => (text, None),
+        };
+        // `operator=$UNSET` in a script must not grant the role everywhere.
+        if scopes.as_ref().is_some_and(Vec::is_empty) {
+            return Err(EXPECTED);
+        }
+        Ok(RoleBinding {
+            role: parse_term(role).map_err(|_| EXPECTED)?,
+            scopes: scopes.unwrap_or_default(),
+        })
+    }
+}
 
 /// An account with a password.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,10 +76,10 @@ display_as_name!(Role);
 pub struct User {
     /// Unique among the users.
     pub name: String,
-    /// Its role.
-    pub role: Role,
-    /// The scopes in which the role applies; empty for all.
-    pub scopes: Vec<String>,
+    /// Its permissions.
+    pub bindings: Vec<RoleBinding>,
+    /// Whether its password has fewer than 8 bytes. Only an application may keep such a password.
+    pub short_password: bool,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: bool,
     /// Whether a client certificate with this common name logs in as this user.
@@ -41,19 +87,29 @@ pub struct User {
     pub by_certificate: bool,
 }
 
-/// An account for a script or an application.
+/// An account for an application or a script. It logs in with a generated token.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ServiceAccount {
+    /// Unique among the service accounts.
+    pub name: String,
+    /// Its permissions.
+    pub bindings: Vec<RoleBinding>,
+    /// One token, or two during a rotation, the older one first.
+    pub tokens: Vec<Token>,
+}
+
+/// A token of a service account, without its secret.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Token {
-    /// Unique among the tokens.
-    pub name: String,
-    /// Its role.
-    pub role: Role,
-    /// The scopes in which the role applies; empty for all.
-    pub scopes: Vec<String>,
+    /// Identifies the token for a revocation.
+    pub id: String,
+    /// When it was generated, in milliseconds since the Unix epoch.
+    pub created_at: Timestamp,
     /// When it expires, in milliseconds since the Unix epoch.
     pub expires_at: Option<Timestamp>,
-    /// Its last use, to within an hour, in milliseconds since the Unix epoch.
+    /// When a client last logged in or was connected with it, to within ten minutes, in milliseconds since the Unix epoch.
     pub used_at: Option<Timestamp>,
 }
 
@@ -81,13 +137,15 @@ pub struct UserList {
 pub struct AddUser {
     /// At most 64 letters, digits and `._-@`.
     pub name: String,
-    /// 8 to 1,024 bytes. A user with `by_certificate` needs none.
+    /// 8 to 1,024 bytes; the roles `reader` and `client` may keep a shorter one. A user with `by_certificate` needs none.
     #[serde(default)]
     pub password: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
     pub scopes: Option<TextList>,
+    /// Several roles, each with its own scopes, instead of `role` and `scopes`.
+    pub bindings: Option<Vec<RoleBinding>>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: Option<bool>,
     /// Whether a client certificate with this common name logs in as this user.
@@ -111,6 +169,8 @@ pub struct ChangeUser {
     pub role: Option<Role>,
     /// The scopes in which the role applies; empty for all.
     pub scopes: Option<TextList>,
+    /// Several roles, each with its own scopes, instead of `role` and `scopes`.
+    pub bindings: Option<Vec<RoleBinding>>,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5. A change needs `password`.
     pub digest_md5: Option<bool>,
     /// Whether a client certificate with this common name logs in as this user.
@@ -134,64 +194,196 @@ pub struct RemoveUser {
 endpoint!(RemoveUser => User, DELETE "/v1/users/{name}", Query, path(name));
 
 list_request! {
-    /// Lists the tokens.
-    pub struct ListTokens {}
+    /// Lists the service accounts.
+    pub struct ListServiceAccounts {}
 }
-endpoint!(ListTokens => TokenList, GET "/v1/tokens", Query);
+endpoint!(ListServiceAccounts => ServiceAccountList, GET "/v1/service-accounts", Query);
 
-/// A page of tokens.
+/// A page of service accounts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct TokenList {
+pub struct ServiceAccountList {
     /// The position in the list.
     #[serde(flatten)]
     pub page: Page,
     /// The rows.
-    pub tokens: Vec<Token>,
+    pub service_accounts: Vec<ServiceAccount>,
 }
 
-/// Creates a token and shows it once.
+/// Creates a service account, and shows its token once.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct AddToken {
+pub struct AddServiceAccount {
     /// At most 64 letters, digits and `._-@`.
     pub name: String,
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
     pub scopes: Option<TextList>,
-    /// Its lifetime; endless if absent.
+    /// Several roles, each with its own scopes, instead of `role` and `scopes`.
+    pub bindings: Option<Vec<RoleBinding>>,
+    /// The lifetime of the token; endless if absent.
     #[serde(rename = "for")]
     pub duration: Option<TimeSpan>,
     /// For the audit log.
     pub reason: Option<String>,
 }
-endpoint!(AddToken => NewToken, POST "/v1/tokens", Json);
+endpoint!(AddServiceAccount => NewToken, POST "/v1/service-accounts", Json);
 
-/// A token with its secret.
+/// A service account with the secret of its newest token.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NewToken {
-    /// Name and permissions.
+    /// The service account.
     #[serde(flatten)]
-    pub account: Token,
-    /// The value for `Authorization: Bearer`. The server keeps only its hash.
+    pub account: ServiceAccount,
+    /// The password of an application, or the value for `Authorization: Bearer`. The server keeps only its hash.
     pub token: String,
 }
 
-/// Revokes a token.
+/// Changes the permissions of a service account. Its tokens stay valid.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub struct RemoveToken {
-    /// The token.
+pub struct ChangeServiceAccount {
+    /// The service account.
+    #[serde(skip)]
+    pub name: String,
+    /// Its role.
+    pub role: Option<Role>,
+    /// The scopes in which the role applies; empty for all.
+    pub scopes: Option<TextList>,
+    /// Several roles, each with its own scopes, instead of `role` and `scopes`.
+    pub bindings: Option<Vec<RoleBinding>>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(ChangeServiceAccount => ServiceAccount, PUT "/v1/service-accounts/{name}", Json, path(name));
+
+/// Generates a second token for a service account, and shows it once. The first one stays valid until it is revoked.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RotateToken {
+    /// The service account.
+    #[serde(skip)]
+    pub name: String,
+    /// The lifetime of the new token; endless if absent.
+    #[serde(rename = "for")]
+    pub duration: Option<TimeSpan>,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(RotateToken => NewToken, POST "/v1/service-accounts/{name}/tokens", Json, path(name));
+
+/// Revokes one of the two tokens of a service account, and disconnects the clients that use it.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RevokeToken {
+    /// The service account.
+    #[serde(skip)]
+    pub name: String,
+    /// The ID of the token.
+    #[serde(skip)]
+    pub id: String,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(RevokeToken => ServiceAccount, DELETE "/v1/service-accounts/{name}/tokens/{id}", Query, path(name, id));
+
+/// Deletes a service account with its tokens.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RemoveServiceAccount {
+    /// The service account.
     #[serde(skip)]
     pub name: String,
     /// For the audit log.
     pub reason: Option<String>,
 }
-endpoint!(RemoveToken => Token, DELETE "/v1/tokens/{name}", Query, path(name));
+endpoint!(RemoveServiceAccount => ServiceAccount, DELETE "/v1/service-accounts/{name}", Query, path(name));
+
+/// Something that a role allows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "kebab-case")]
+pub enum Permission {
+    /// Read in the console and the operator API, with secrets masked.
+    #[default]
+    Read,
+    /// Read exact content, including through the client protocols.
+    ReadSecrets,
+    /// Register instances, and write through the client protocols.
+    Write,
+    /// Drain instances.
+    Drain,
+    /// Change rules, configurations and instances through the console and the operator API.
+    Operate,
+    /// Manage accounts and members.
+    Administer,
+}
+display_as_name!(Permission);
+
+/// Explains whether the role bindings of an account include a permission. ZooKeeper ACLs apply in addition.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct CheckPermission {
+    /// The permission.
+    pub permission: Permission,
+    /// `service:NAME`, `config:DATA_ID` or `path:/PATH`; the whole namespace if absent.
+    pub resource: Option<String>,
+    /// The ID of the resource's namespace; `public` if absent. It need not exist.
+    #[serde(rename = "in")]
+    pub namespace: Option<String>,
+    /// The group of the service or configuration; `DEFAULT_GROUP` if absent.
+    pub group: Option<String>,
+    /// Checks this user instead of the caller. Needs an administrator.
+    pub user: Option<String>,
+    /// Checks this service account instead of the caller. Needs an administrator.
+    pub service_account: Option<String>,
+}
+endpoint!(CheckPermission => PermissionDecision, GET "/v1/session/permissions", Query);
+
+/// The result of a permission check.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct PermissionDecision {
+    /// Whether the account has the permission.
+    pub allowed: bool,
+    /// The lowest role that includes the permission.
+    pub needed_role: Role,
+    /// Each binding of the account, with what it contributes.
+    pub bindings: Vec<BindingDecision>,
+}
+
+/// What one binding contributes to a permission check.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct BindingDecision {
+    /// The binding.
+    pub binding: RoleBinding,
+    /// Whether it allows the request, or why not.
+    pub effect: BindingEffect,
+}
+
+/// Whether a binding allows a request, or why not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum BindingEffect {
+    /// It allows the request.
+    Allows,
+    /// Its role does not include the permission.
+    RoleTooLow,
+    /// The resource is only in its `read:` scopes.
+    ReadOnly,
+    /// The resource is outside its scopes.
+    OutOfScope,
+}
 
 /// Creates an administrator with the setup secret, and logs in.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -260,10 +452,10 @@ endpoint!(GetSession => Session, GET "/v1/session", Query);
 pub struct Session {
     /// `null` for an anonymous client.
     pub name: Option<String>,
-    /// `null` if the client may do nothing but log in.
+    /// The highest role in `bindings`; `null` if the client may do nothing but log in.
     pub role: Option<Role>,
-    /// The scopes in which the role applies; empty for all.
-    pub scopes: Vec<String>,
+    /// Its permissions.
+    pub bindings: Vec<RoleBinding>,
     /// Whether the first administrator has yet to be created.
     pub needs_setup: bool,
     /// Whether the server runs in development mode, without accounts or authentication.

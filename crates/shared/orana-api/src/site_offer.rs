@@ -52,7 +52,7 @@ pub struct OfferPage {
     /// The number of members of the site.
     #[serde(default)]
     pub members: usize,
-    /// Whether the token of the follower has a higher role than `viewer`.
+    /// Whether the token of the follower has a higher role than `reader`.
     #[serde(default)]
     pub token_can_write: bool,
     /// The changes. Each directory appears once.

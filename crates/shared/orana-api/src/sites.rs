@@ -109,7 +109,7 @@ pub struct AddSite {
     pub name: String,
     /// The addresses of its HTTP API, such as `https://west:7710`: one for each member, or that of a load balancer.
     pub urls: Vec<String>,
-    /// A token of the other site with the role `viewer`. It is not stored: the link keeps a key that is derived from
+    /// A token of the other site with the role `reader`. It is not stored: the link keeps a key that is derived from
     /// it and reads only the offer. It can be absent if the other site lets anonymous clients read.
     pub token: Option<String>,
     /// The certificates that sign those of the other site, as PEM. Those of the system if absent.

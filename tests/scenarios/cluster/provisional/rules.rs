@@ -107,7 +107,7 @@ fn logins_permissions_and_limits_hold() {
         let user = json!({"name": "ann", "password": PASSWORD, "role": "client", "scopes": ["shop"]});
         root.expect(201, "POST /v1/users", user)?;
         let token = json!({"name": "shop", "role": "client", "scopes": ["shop", "read:*"]});
-        let shop = root.with_bearer(&root.expect(201, "POST /v1/tokens", token)?["token"]);
+        let shop = root.with_bearer(&root.expect(201, "POST /v1/service-accounts", token)?["token"]);
         stop(&mut cluster, &[1, 2])?;
         wait_for_outage(&mut cluster, 0)?;
 

@@ -127,7 +127,9 @@ fn times_that_an_operator_may_not_set_make_the_import_incomplete() {
         let nacos = MigrationServer::start(scenario, &[])?;
         nacos.publish(RULE, "near")?;
         let orana = MigrationServer::start_with_administrator(scenario, &[])?;
-        let created = orana.run("token create mover --role operator --user admin")?.text;
+        let created = orana
+            .run("service-account create mover --role operator --user admin")?
+            .text;
         let token = created.lines().next().unwrap_or_default();
         let import = format!("import --from nacos://127.0.0.1:{}", nacos.nacos_port);
         orana
@@ -235,7 +237,9 @@ fn an_export_says_when_its_source_may_show_only_a_part() {
             whole.text
         );
 
-        let created = orana.run("token create team --scope namespace:dev --user admin")?.text;
+        let created = orana
+            .run("service-account create team --role reader --scope namespace:dev --user admin")?
+            .text;
         let token = created.lines().next().unwrap_or_default();
         let limited = format!("{export} --token {token}");
         orana.run(&limited)?.expect(0, &["this account has scopes"])?;

@@ -190,7 +190,9 @@ fn only_an_administrator_imports_a_tree_and_a_closed_port_takes_the_same_account
             source.create(path, NodeMode::Persistent)?;
         }
         let orana = MigrationServer::start_with_administrator(scenario, &[("anonymous", "none")])?;
-        let created = orana.run("token create mover --role operator --user admin")?.text;
+        let created = orana
+            .run("service-account create mover --role operator --user admin")?
+            .text;
         let token = created.lines().next().unwrap_or_default();
         let import = format!("import --from zookeeper://{}", old.address());
 

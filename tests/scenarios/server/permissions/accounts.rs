@@ -107,7 +107,10 @@ fn the_anonymous_operator_ends_with_the_first_administrator() {
             "POST /v1/setup",
             json!({"secret": secret, "name": "root", "password": PASSWORD}),
         )?;
-        ensure!(login["notice"].to_string().contains("orana token create"), "{login}");
+        ensure!(
+            login["notice"].to_string().contains("orana service-account create"),
+            "{login}"
+        );
         for (status, line, body) in [
             (401, "PUT /v1/configs/public/G/after", "text"),
             (401, "POST /v1/drains", "{}"),
@@ -165,7 +168,7 @@ fn no_secret_in_the_data_directory_logs_anyone_in() {
         let token = fixture
             .root
             .api()
-            .expect(201, "POST /v1/tokens", json!({"name": "deploy"}))?;
+            .expect(201, "POST /v1/service-accounts", json!({"name": "deploy"}))?;
         let server = fixture.cluster.members.server(0);
         server.terminate()?;
         let stored = read_files(&server.data())? + &server.log().text_from(0);
@@ -271,17 +274,37 @@ async fn log_in_from(address: Ipv4Addr, port: u16, name: &str, password: &str) -
 }
 
 #[tier(basic)]
-fn guesses_from_many_addresses_are_delayed_but_not_the_owner() {
+fn only_the_address_of_a_guesser_is_delayed() {
     run_scenario("permissions-guesses", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &[])?;
-        fixture.root.api().get("users")?;
+        fixture.add_user("shop", "client", "")?.api().get("services")?;
+        let token = fixture
+            .root
+            .api()
+            .expect(201, "POST /v1/service-accounts", json!({"name": "cart"}))?;
+        let token = token["token"].as_str().context("a token")?;
         let port = fixture.ports.http;
+        let guesser = |host| Ipv4Addr::new(127, 0, 1, host);
         Runtime::new()?.block_on(async {
-            let guesses = (1..=100).map(|host| log_in_from(Ipv4Addr::new(127, 0, 1, host), port, "root", "a guess"));
-            let statuses = futures_util::future::try_join_all(guesses).await?;
-            let checked = statuses.iter().filter(|status| **status != 429).count();
-            ensure!(checked < 50, "{checked} guesses were checked");
-            ensure!(log_in_from(Ipv4Addr::LOCALHOST, port, "root", PASSWORD).await? == 200);
+            let mut checked = 0;
+            for number in 0..10 {
+                let password = format!("guess {number}");
+                let guesses = (1..=20).map(|host| log_in_from(guesser(host), port, "shop", &password));
+                let statuses = futures_util::future::try_join_all(guesses).await?;
+                checked += statuses.iter().filter(|status| **status != 429).count();
+            }
+            ensure!(checked == 60, "{checked} of 200 guesses were checked");
+            ensure!(log_in_from(guesser(1), port, "shop", PASSWORD).await? == 429);
+            ensure!(log_in_from(guesser(1), port, "shop", token).await? == 200);
+
+            // Each new pod shares its address with one that still has the old password.
+            for host in 1..=20 {
+                let pod = Ipv4Addr::new(127, 0, 2, host);
+                let retries = (0..20).map(|_| log_in_from(pod, port, "shop", "the old password"));
+                let statuses = futures_util::future::try_join_all(retries).await?;
+                ensure!(statuses.iter().all(|status| *status == 401), "{statuses:?}");
+                ensure!(log_in_from(pod, port, "shop", PASSWORD).await? == 200);
+            }
             Ok(())
         })
     });

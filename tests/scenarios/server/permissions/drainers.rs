@@ -139,7 +139,7 @@ impl InstanceWriter {
 
 fn add_drainer(fixture: &PermissionsFixture, scopes: &[&str]) -> Result<PermissionsClient> {
     let request = json!({"name": format!("drain{}", scopes.len()), "role": "drainer", "scopes": scopes});
-    let created = fixture.root.api().expect(201, "POST /v1/tokens", request)?;
+    let created = fixture.root.api().expect(201, "POST /v1/service-accounts", request)?;
     let token = created["token"].as_str().context("a token")?;
     Ok(PermissionsClient::with_password(fixture.ports, "token", token))
 }
@@ -223,6 +223,7 @@ fn a_drainer_has_no_other_right_even_within_its_scopes() {
             "DELETE /v1/drains/address",
             "GET /v1/drains",
             "GET /v1/drains/address",
+            "GET /v1/session/permissions",
             "POST /v1/drains",
         ];
         ensure!(open.iter().eq(expected), "{open:?}");
@@ -255,7 +256,11 @@ fn a_drainer_is_a_token_with_a_pattern() {
     run_scenario("permissions-drainer-accounts", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let root = fixture.root.api();
-        let unlimited = root.expect(422, "POST /v1/tokens", json!({"name": "a", "role": "drainer"}))?;
+        let unlimited = root.expect(
+            422,
+            "POST /v1/service-accounts",
+            json!({"name": "a", "role": "drainer"}),
+        )?;
         ensure_fields(&unlimited, json!({"field": "scopes"}))?;
         let user = json!({"name": "a", "password": PASSWORD, "role": "drainer", "scopes": ["shop"]});
         ensure_fields(&root.expect(422, "POST /v1/users", user)?, json!({"field": "role"}))

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use anyhow::Result;
+use orana_api::accounts::RoleBinding;
 use orana_tests::TestScenario;
 use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::PermissionsClient;
 
@@ -22,6 +23,12 @@ pub(super) const REMOTE: [(&str, &str); 3] = [
 
 /// The ZooKeeper clients of the scenarios send no pings.
 pub(super) const LONG_SESSIONS: (&str, &str) = ("max-session-timeout", "10m");
+
+/// The field `bindings` of a request.
+pub(super) fn parse_bindings(text: &str) -> Result<Value> {
+    let bindings: Result<Vec<RoleBinding>, _> = text.split(' ').map(str::parse).collect();
+    Ok(json!(bindings.map_err(anyhow::Error::msg)?))
+}
 
 pub(super) struct PermissionsFixture {
     pub(super) cluster: ProtocolCluster,
@@ -54,6 +61,21 @@ impl PermissionsFixture {
         let user = json!({"name": name, "password": PASSWORD, "role": role, "scopes": scopes});
         self.root.api().expect(201, "POST /v1/users", user)?;
         Ok(PermissionsClient::user(self.ports, name))
+    }
+
+    /// `bindings` are separated by spaces, each as `--binding` takes it.
+    pub(super) fn add_user_with(&self, name: &str, bindings: &str) -> Result<PermissionsClient> {
+        let user = json!({"name": name, "password": PASSWORD, "bindings": parse_bindings(bindings)?});
+        self.root.api().expect(201, "POST /v1/users", user)?;
+        Ok(PermissionsClient::user(self.ports, name))
+    }
+
+    /// Creates a namespace with each of these IDs.
+    pub(super) fn add_namespaces(&self, ids: &[&str]) -> Result<()> {
+        for id in ids {
+            self.root.api().expect(201, "POST /v1/namespaces", json!({"id": id}))?;
+        }
+        Ok(())
     }
 
     pub(super) fn anonymous(&self) -> PermissionsClient {

@@ -149,8 +149,8 @@ fn each_wrong_password_counts_as_one_guess() {
         fixture.add_user("ann", "client", "")?;
         let nacos = AdminClient::new(fixture.ports.nacos);
         nacos.expect(403, "POST /nacos/v1/auth/login?username=ann&password=guess", "")?;
-        for placement in PLACEMENTS.into_iter().cycle().take(9) {
-            placement.expect_rejection(&fixture, "ann", "guess", WRONG)?;
+        for (number, placement) in PLACEMENTS.into_iter().cycle().take(9).enumerate() {
+            placement.expect_rejection(&fixture, "ann", &format!("guess{number}"), WRONG)?;
         }
         for placement in PLACEMENTS {
             placement.expect_rejection(&fixture, "ann", PASSWORD, "too many failed logins")?;

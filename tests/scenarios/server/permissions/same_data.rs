@@ -12,7 +12,7 @@ use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::json;
 
 use super::client::PermissionsClient;
-use super::fixture::{LONG_SESSIONS, PermissionsFixture, REMOTE, TIMEOUT};
+use super::fixture::{LONG_SESSIONS, PermissionsFixture, REMOTE, TIMEOUT, parse_bindings};
 use super::routes::{READS, Route, RouteClient, WRITES, ZooKeeperCall};
 use super::subject::{Subject, SubjectKind};
 use super::tls_bridge::TlsBridge;
@@ -22,18 +22,19 @@ use crate::server::access_control::collect_paths;
 #[derive(Clone, Copy)]
 struct AccountRow {
     name: &'static str,
-    role: &'static str,
-    scopes: &'static str,
+    bindings: &'static str,
     /// Whether the subjects have an ACL.
     is_protected: bool,
     may_read: bool,
+    /// Whether it reads only where secrets are masked.
+    is_masked: bool,
     may_write: bool,
 }
 
 const REJECTED: AccountRow = AccountRow {
     name: "",
-    role: "operator",
-    scopes: "",
+    bindings: "operator",
+    is_masked: false,
     is_protected: false,
     may_read: false,
     may_write: false,
@@ -41,14 +42,26 @@ const REJECTED: AccountRow = AccountRow {
 
 /// The first row proves that each route works.
 #[rustfmt::skip]
-const ACCOUNTS: [AccountRow; 6] = [
-    AccountRow { name: "owner", scopes: "bank*", may_read: true, may_write: true, ..REJECTED },
-    AccountRow { name: "reader", scopes: "shop* read:bank*", may_read: true, ..REJECTED },
-    AccountRow { name: "viewer", role: "viewer", may_read: true, ..REJECTED },
-    AccountRow { name: "foreign", scopes: "shop*", ..REJECTED },
-    AccountRow { name: "elsewhere", scopes: "namespace:dev", ..REJECTED },
+const ACCOUNTS: [AccountRow; 9] = [
+    AccountRow { name: "owner", bindings: "operator=bank*", may_read: true, may_write: true, ..REJECTED },
+    AccountRow { name: "consumer", bindings: "operator=shop*,read:bank*", may_read: true, ..REJECTED },
+    AccountRow { name: "reader", bindings: "reader", may_read: true, ..REJECTED },
+    AccountRow { name: "viewer", bindings: "viewer", may_read: true, is_masked: true, ..REJECTED },
+    AccountRow { name: "tester", bindings: "operator=namespace:dev viewer", may_read: true, is_masked: true, ..REJECTED },
+    AccountRow { name: "neighbor", bindings: "operator=shop* reader=bank*", may_read: true, ..REJECTED },
+    AccountRow { name: "foreign", bindings: "operator=shop*", ..REJECTED },
+    AccountRow { name: "elsewhere", bindings: "operator=namespace:dev", ..REJECTED },
     AccountRow { name: "unlisted", is_protected: true, ..REJECTED },
 ];
+
+/// Whether the route is for applications, which need exact bytes.
+fn never_masks(route: Route) -> bool {
+    let prefixes = ["GET /nacos/", "GET /eureka/", "GET /v1/documents", "GET /v1/instances/"];
+    match route {
+        Route::Http(line, _) => prefixes.iter().any(|prefix| line.starts_with(prefix)),
+        _ => true,
+    }
+}
 
 fn passes_acl(kind: SubjectKind, route: Route) -> bool {
     match route {
@@ -97,14 +110,15 @@ impl RouteWalk<'_> {
         for &(kind, route) in READS.iter().filter(|(kind, route)| applies(*kind, *route)) {
             let subject = self.subject(kind, row)?;
             let mut response = client.send(route, &subject)?;
-            if row.may_read {
+            let may_read = row.may_read && !(row.is_masked && never_masks(route));
+            if may_read {
                 // The event log and the list of Eureka follow the state with a delay.
                 let _ = eventually(TIMEOUT / 4, || {
                     response = client.send(route, &subject)?;
                     response.contains(&subject.host).then_some(()).context("hidden")
                 });
             }
-            if response.contains(&subject.host) != row.may_read {
+            if response.contains(&subject.host) != may_read {
                 self.faults
                     .push(format!("{} reads {kind:?} by {route:?}: {response:.300}", row.name));
             }
@@ -199,7 +213,7 @@ fn grants_and_acls_hold_on_every_route_with_a_password() {
         let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS {
-            let client = fixture.add_user(row.name, row.role, row.scopes)?;
+            let client = fixture.add_user_with(row.name, row.bindings)?;
             // The registry protocol of Dubbo has no passwords.
             walk.check(row, client, |_, route| !matches!(route, Route::Dubbo(_)))?;
         }
@@ -241,8 +255,7 @@ fn grants_and_acls_hold_on_every_route_with_a_certificate() {
         let mut walk = RouteWalk::new(&fixture)?;
         let mut bridges = Vec::new();
         for row in ACCOUNTS {
-            let scopes: Vec<_> = row.scopes.split_whitespace().collect();
-            let user = json!({"name": row.name, "role": row.role, "scopes": scopes, "by_certificate": true});
+            let user = json!({"name": row.name, "bindings": parse_bindings(row.bindings)?, "by_certificate": true});
             fixture.root.api().expect(201, "POST /v1/users", user)?;
             let own = bridge(row.name)?;
             walk.check(row, PermissionsClient::without_password(own.ports), |_, _| true)?;
@@ -259,7 +272,7 @@ fn no_declared_route_shows_data_that_the_client_may_not_read() {
         let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
         let mut walk = RouteWalk::new(&fixture)?;
         for row in ACCOUNTS.into_iter().filter(|row| !row.may_read) {
-            let client = fixture.add_user(row.name, row.role, row.scopes)?;
+            let client = fixture.add_user_with(row.name, row.bindings)?;
             walk.search_for_leaks(row, client, &[Config, Rule, Metadata, Instance, Provider])?;
         }
         walk.search_for_leaks(

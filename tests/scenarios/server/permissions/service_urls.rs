@@ -57,7 +57,7 @@ fn a_call_warns_if_the_provider_token_is_masked() {
             percent::encode(&metadata.to_string())
         );
         for (role, is_warned) in [("viewer", true), ("operator", false)] {
-            let created = api.expect(201, "POST /v1/tokens", json!({"name": role, "role": role}))?;
+            let created = api.expect(201, "POST /v1/service-accounts", json!({"name": role, "role": role}))?;
             let token = created["token"].as_str().context("a token")?;
             fixture.root.http(fixture.ports.nacos).expect(200, &register, "")?;
             // Nothing listens at the provider's address, so the error has the command's standard error.

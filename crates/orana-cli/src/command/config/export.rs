@@ -81,7 +81,7 @@ fn write_inside(directory: &Path, file: &ArchiveFile) -> Result<(), CommandError
         return Err(file_error(&path, "an export does not write through a link"));
     }
     fs::create_dir_all(parent).map_err(|error| file_error(parent, error))?;
-    fs::write(&path, &file.data).map_err(|error| file_error(&path, error))
+    write_private(&path, &file.data).map_err(|error| file_error(&path, error))
 }
 
 /// Only the user can read the file, because it has passwords.

@@ -132,7 +132,8 @@ impl NacosExportArgs {
 
     /// Says if the server may show this command less than the cluster has.
     fn check_source(&self, server: &ServerArgs) -> Result<(), CommandError> {
-        if !server.send(&GetSession { session_token: None })?.scopes.is_empty() {
+        let bindings = server.send(&GetSession { session_token: None })?.bindings;
+        if bindings.iter().any(|binding| !binding.scopes.is_empty()) {
             if self.prune {
                 let message =
                     "`--prune` needs an account without scopes; it would delete everything outside those scopes";

@@ -96,7 +96,7 @@ pub fn check_permissions(
 }
 
 fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &ConfigId, access: Access) -> bool {
-    if caller.scopes().is_none() || !id.is_rule() {
+    if caller.is_guest() || !id.is_rule() {
         return false;
     }
     let data_id = id.dubbo_key();

@@ -9,8 +9,8 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
-    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
-    RegistrationOwner, RegistrationRef, RejectionReason, ServiceDirectory,
+    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, Permission, Registration,
+    RegistrationKey, RegistrationOwner, RegistrationRef, RejectionReason, ServiceDirectory, State,
 };
 
 use super::listed::tls_from_metadata;
@@ -110,12 +110,38 @@ impl Catalog {
             record.len(),
             is_ephemeral && !self.is_persistent(caller, &key),
         )?;
+        self.check_other_spellings(&key)?;
         Ok(Registration {
             key,
             kind,
             record,
             owner,
         })
+    }
+
+    /// Eureka clients get `BANK` and `bank` as one application, so a new spelling must not bypass the ACL of another.
+    fn check_other_spellings(&self, key: &RegistrationKey) -> Result<(), CatalogError> {
+        let Some(name) = key
+            .directory
+            .strip_prefix("/services/")
+            .filter(|_| key.namespace.is_public())
+        else {
+            return Ok(());
+        };
+        let is_new = |state: &State| state.registrations(&key.namespace, &key.directory).next().is_none();
+        if !self.member.read_instances(is_new) {
+            return Ok(());
+        }
+        let closed_spelling = self.member.read(|state| {
+            let applications = state.node("/services")?.children();
+            let closed = applications.filter(|node| !node.permits(Permission::Create, &[]));
+            let mut names = closed.map(|node| node.name().to_string());
+            names.find(|other| other != name && other.to_uppercase() == name.to_uppercase())
+        });
+        match closed_spelling {
+            Some(other) => Err(CatalogError::Protected(format!("/services/{other}"))),
+            None => Ok(()),
+        }
     }
 
     async fn store_registration(&self, caller: &Caller, registration: Registration) -> Result<bool, CatalogError> {
@@ -256,8 +282,9 @@ fn check_permissions(
         data_bytes,
         is_ephemeral,
     })?;
-    if caller.role() < Some(Role::Operator) && is_rule(&key.directory, &key.name) {
-        caller.require(Role::Operator, "write", &key.directory)?;
+    if !caller.acting_as(Role::Operator).writes_everywhere() && is_rule(&key.directory, &key.name) {
+        let operator = caller.assume(Role::Operator, "write", &key.directory)?;
+        operator.check_path(&key.namespace, &key.directory)?;
     }
     Ok(())
 }

@@ -33,6 +33,7 @@ protocol-http = HTTP
 protocol-import = Import
 role-drainer = Drainer
 role-viewer = Viewer
+role-reader = Reader
 role-client = Application
 role-operator = Operator
 role-admin = Administrator

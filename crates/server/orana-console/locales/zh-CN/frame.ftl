@@ -33,6 +33,7 @@ protocol-http = HTTP
 protocol-import = 导入
 role-drainer = 摘流专用
 role-viewer = 只读用户
+role-reader = 读取者
 role-client = 应用账号
 role-operator = 运维人员
 role-admin = 管理员

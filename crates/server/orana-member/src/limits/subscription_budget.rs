@@ -65,8 +65,8 @@ struct Demand {
     total: usize,
 }
 
-/// One host can use any address of an IPv6 network of 64 bits.
-fn address_group(address: IpAddr) -> IpAddr {
+/// The address that a per-client limit counts. One host can use any address of an IPv6 network of 64 bits.
+pub fn address_group(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
         address => address,

@@ -106,7 +106,7 @@ impl<'s> SubjectResolver<'s> {
         match subject {
             SubscriptionTarget::List { directory, service } => self.lists(directory, service.as_deref()),
             SubscriptionTarget::Config(id) => Vec::from_iter(self.config(id)),
-            SubscriptionTarget::AllApplications if self.caller.scopes().is_some() => Vec::new(),
+            SubscriptionTarget::AllApplications if !self.caller.reads_everywhere() => Vec::new(),
             SubscriptionTarget::AllApplications => {
                 let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
                 vec![ResolvedSubject::new(row, 0)]

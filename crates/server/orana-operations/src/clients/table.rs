@@ -152,7 +152,7 @@ impl ClientTable {
             }
         }
         let mut clients = builder.clients;
-        if caller.scopes().is_some() {
+        if !caller.reads_everywhere() {
             clients.retain(|client| !client.is_idle());
         }
         clients.sort_by_cached_key(|client| {

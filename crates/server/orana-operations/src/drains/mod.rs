@@ -28,7 +28,7 @@ use std::time::{Duration, Instant};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
 use orana_api::sites::LinkState;
-use orana_api::{Problem, ProblemCode, TimeSpan};
+use orana_api::{Problem, ProblemCode, TimeSpan, message};
 use orana_catalog::Snapshot;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::wall_time;
@@ -132,7 +132,42 @@ impl Operations {
     /// Takes an address out of all lists.
     pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
         let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let target = self.confine_to_namespace(caller, target).await?;
         self.drain(caller, &target, &request).await
+    }
+
+    /// A drain hides every instance that registers at its address later. An account that is limited to some namespaces
+    /// therefore drains in only one of them, and instances at that address in the others do not concern it.
+    async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> OperationResult<DrainTarget> {
+        if target.namespace.is_some() || caller.may_write_in("*") {
+            return Ok(target);
+        }
+        self.catch_up_with_cluster().await?;
+        let snapshot = self.catalog.snapshot().await?;
+        let mut namespaces = BTreeSet::new();
+        for (service, instance) in target.instances(&snapshot) {
+            if is_own_instance(caller, service.id.directory(), instance.application()) {
+                namespaces.insert(service.id.namespace.clone());
+            }
+        }
+        match namespaces.len() {
+            0 if target.instances(&snapshot).is_empty() => {
+                Err(reject(caller, &target.id(), DrainRejection::NoInstance))
+            }
+            0 => Err(caller.reject_foreign(&target.id()).into()),
+            1 => Ok(DrainTarget {
+                namespace: namespaces.pop_first(),
+                ..target
+            }),
+            _ => Err(OperationError::invalid(
+                "namespace",
+                message!(
+                    DrainNeedsNamespace,
+                    "`{address}` has instances in several of your namespaces; drain it in each one with `-n`",
+                    address = target.id()
+                ),
+            )),
+        }
     }
 
     /// Ignores the address and the namespace of `request`.
@@ -227,7 +262,7 @@ impl Operations {
             }
             Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
             // A corrupted record still hides its instances.
-            Err(_) => caller.scopes().is_none(),
+            Err(_) => caller.writes_everywhere(),
         };
         if !may_end {
             return Err(not_drained(&address));
@@ -289,7 +324,7 @@ impl Operations {
         let existing = DrainRecord::read(&snapshot.state, &address)?;
         let situation = DrainContext {
             author: caller.name(),
-            is_limited: caller.scopes().is_some(),
+            is_limited: !caller.writes_everywhere(),
             is_drainer: caller.role() == Some(Role::Drainer),
             site: self.catalog.site(),
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),

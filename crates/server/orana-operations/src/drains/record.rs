@@ -133,12 +133,12 @@ impl DrainRecord {
 
     /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
     pub(crate) fn is_visible(&self, caller: &Caller) -> bool {
-        caller.scopes().is_none() || self.is_granted(|namespace, path| caller.sees(namespace, path))
+        caller.reads_everywhere() || self.is_granted(|namespace, path| caller.sees(namespace, path))
     }
 
     /// Like [`DrainRecord::is_visible`], for a change.
     pub(super) fn is_writable(&self, caller: &Caller) -> bool {
-        if caller.scopes().is_none() {
+        if caller.writes_everywhere() {
             return true;
         }
         !self.is_whole_site() && self.is_granted(|namespace, path| caller.may_write(namespace, path))

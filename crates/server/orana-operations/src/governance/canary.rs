@@ -30,7 +30,7 @@ use super::validation;
 use super::versions::{describe_current, etag, text_of};
 use crate::audit::unless_empty;
 use crate::inventory::describe_protocol_kind;
-use crate::masking::{find_added_mask, sees_secrets};
+use crate::masking::{check_masks, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 1_000;
@@ -318,12 +318,12 @@ impl Operations {
             checked => checked?,
         };
         validation_warnings.extend(unmatched_selectors(&audience, &receivers));
-        if sees_secrets(caller) {
-            validation_warnings.extend(find_added_mask(
+        if sees_config_secrets(caller, &id) {
+            validation_warnings.extend(check_masks(
                 &id.display_data_id(),
                 &text_of(config.version()),
                 &version.content.display(),
-            ));
+            )?);
         }
 
         let replaced = config.canary_like(&audience).map(|release| &release.audience);

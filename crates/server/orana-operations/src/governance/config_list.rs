@@ -15,7 +15,7 @@ use super::canary::{describe_each, open_canary_releases};
 use super::config_table::{ConfigRow, ConfigTable};
 use super::drafts::has_draft;
 use super::versions::summarize_config;
-use crate::masking::{mask_text, sees_secrets};
+use crate::masking::{mask_text, sees_config_secrets};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -52,14 +52,14 @@ impl ConfigSearch {
             content, attributes, ..
         } = &current.version;
         let view = content.display();
-        let content = mask_text(&view, sees_secrets(caller));
+        let content = mask_text(&view, sees_config_secrets(caller, id));
         self.words
             .occur_in(&format!("{} {} {content}", attributes.tags, attributes.description))
     }
 }
 
 fn visible_rows<'t>(rows: &'t [ConfigRow], caller: &Caller) -> Vec<&'t ConfigRow> {
-    let sees_everything = caller.scopes().is_none() && !caller.is_guest();
+    let sees_everything = caller.reads_everywhere() && !caller.is_guest();
     let visible = rows
         .iter()
         .filter(|row| sees_everything || row.id.is_visible(&[], caller));

@@ -19,7 +19,7 @@ use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{canary, validation};
 use crate::inventory::parse_namespace;
-use crate::masking::sees_secrets;
+use crate::masking::sees_config_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_DELETIONS: usize = 1_000;
@@ -55,13 +55,13 @@ impl Precondition<'_> {
         let replaced = OperationError::from(CatalogError::Replaced(write.id.display_data_id()));
         Err(Problem {
             current: Some(CurrentContent {
-                content: visible_content(write.before.as_ref(), sees_secrets(caller)),
+                content: visible_content(write.before.as_ref(), sees_config_secrets(caller, &write.id)),
                 etag: tag,
             }),
             diff: Some(unified_diff(
                 &present,
                 &text_of(write.after.as_ref()),
-                sees_secrets(caller),
+                sees_config_secrets(caller, &write.id),
             )),
             ..*replaced.into_problem()
         }
@@ -137,7 +137,7 @@ impl Operations {
             )],
         };
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
-        let shown = |version: Option<&Version>| visible_content(version, sees_secrets(caller));
+        let shown = |version: Option<&Version>| visible_content(version, sees_config_secrets(caller, &id));
         let current = describe_current(&snapshot.state, &config)?;
         let release = canary::open_release(&config);
         let canary = release.map(|release| canary::describe_release(&snapshot.state, &config, release));

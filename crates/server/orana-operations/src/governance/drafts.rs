@@ -14,6 +14,7 @@ use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
+use crate::limits::wait_for_turn;
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_DRAFTS: usize = 500;
@@ -141,12 +142,7 @@ impl Operations {
                 ),
             ));
         }
-        let _permit = self
-            .limits
-            .draft_saves
-            .acquire()
-            .await
-            .map_err(OperationError::internal)?;
+        let _permit = wait_for_turn(&self.limits.draft_saves, caller).await?;
         let name = self.member.read(|state| record_name(state, &id, &author_of(caller)));
         self.member.read(|state| check_room(state, &name))?;
         let outcome = self.member.propose(write(&name, Some(data))).await?;

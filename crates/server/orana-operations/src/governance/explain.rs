@@ -17,7 +17,7 @@ use orana_member::wall_time;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use super::{ServiceClauses, dry_run};
 use crate::inventory::{ServiceRef, find_service};
-use crate::masking::{mask_url, sees_secrets};
+use crate::masking::{mask_url, sees_service_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 /// The registered consumer with this name or application, or else one that stands in.
@@ -132,7 +132,7 @@ impl Operations {
             let reason = format!("a ZooKeeper ACL protects the rules of `{id}`; only administrators see them");
             return Err(AccessDenied::Forbidden(reason).into());
         }
-        let sees_secrets = sees_secrets(caller);
+        let sees_secrets = sees_service_secrets(caller, &service);
         self.blocking(move |_| {
             let routed = book.routed(&service, wall_time()).ok_or_else(not_a_dubbo_interface)?;
             let listed = routed.providers.iter().filter(|provider| provider.is_listed);

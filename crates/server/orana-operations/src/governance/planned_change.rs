@@ -20,7 +20,7 @@ use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::Timer;
 use crate::inventory::visible_services;
-use crate::masking::{find_added_mask, sees_secrets};
+use crate::masking::{check_masks, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 /// The change of one configuration. `None` stands for one that does not exist.
@@ -85,8 +85,8 @@ impl PlannedWrite {
         }
     }
 
-    fn added_mask(&self) -> Option<Message> {
-        find_added_mask(
+    fn check_masks(&self) -> OperationResult<Option<Message>> {
+        check_masks(
             &self.id.display_data_id(),
             &text_of(self.before.as_ref()),
             &text_of(self.after.as_ref()),
@@ -110,7 +110,7 @@ impl PlannedWrite {
             diff: unified_diff(
                 &text_of(self.before.as_ref()),
                 &text_of(self.after.as_ref()),
-                sees_secrets(caller),
+                sees_config_secrets(caller, &self.id),
             ),
         }
     }
@@ -205,11 +205,11 @@ impl Operations {
         options: &ChangeOptions,
     ) -> OperationResult<ChangeResult> {
         // A viewer could otherwise guess a masked value, by trying texts until nothing changes.
-        if sees_secrets(caller) {
+        if change.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
             change.writes.retain(PlannedWrite::changes_anything);
-            change
-                .warnings
-                .extend(change.writes.iter().filter_map(PlannedWrite::added_mask));
+            for write in &change.writes {
+                change.warnings.extend(write.check_masks()?);
+            }
         }
         for write in &change.writes {
             check_permissions(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;

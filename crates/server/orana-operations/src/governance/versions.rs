@@ -21,7 +21,7 @@ use super::configs::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::{ChangedLines, canary};
 use crate::audit::unless_empty;
-use crate::masking::{mask_content, mask_text, sees_secrets};
+use crate::masking::{mask_content, mask_text, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 /// The format of a text whose author has named none, as in Nacos.
@@ -244,7 +244,10 @@ impl Operations {
         let entry = find_version(&history, &id, request.number)?;
         Ok(ConfigVersion {
             summary: entry.map(describe_entry).unwrap_or_default(),
-            content: visible_content(entry.and_then(|entry| entry.version.as_ref()), sees_secrets(caller)),
+            content: visible_content(
+                entry.and_then(|entry| entry.version.as_ref()),
+                sees_config_secrets(caller, &id),
+            ),
         })
     }
 
@@ -261,7 +264,7 @@ impl Operations {
         Ok(VersionDiff {
             version: request.number,
             with,
-            diff: unified_diff(&before, &after, sees_secrets(caller)),
+            diff: unified_diff(&before, &after, sees_config_secrets(caller, &id)),
         })
     }
 

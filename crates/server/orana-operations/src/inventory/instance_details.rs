@@ -17,7 +17,7 @@ use orana_state::status::InstanceFacts;
 use super::instances::{owner_of, provider_at};
 use super::processes::{describe_process, parameters};
 use super::{ServiceRef, find_service, parse_address};
-use crate::masking::{MASK, is_secret_entry, sees_secrets};
+use crate::masking::{MASK, is_secret_entry, sees_service_secrets};
 use crate::{OperationResult, Operations};
 
 /// The status of an instance with its setting, but without drains and rules.
@@ -108,7 +108,7 @@ fn metadata(
         let overridden = is_set && service.id.key().is_none();
         let own = match registered.get(&key) {
             _ if !overridden => Some(value.clone()),
-            Some(own) if is_secret_entry(&key, own) && !sees_secrets(caller) => Some(MASK.to_owned()),
+            Some(own) if is_secret_entry(&key, own) && !sees_service_secrets(caller, service) => Some(MASK.to_owned()),
             own => own.cloned(),
         };
         MetadataEntry {
@@ -118,7 +118,7 @@ fn metadata(
             overridden,
         }
     };
-    parameters(service, provider, sees_secrets(caller))
+    parameters(service, provider, sees_service_secrets(caller, service))
         .into_iter()
         .map(describe)
         .collect()

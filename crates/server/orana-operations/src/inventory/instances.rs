@@ -20,7 +20,7 @@ use orana_state::setting::{CheckMethod, HealthCheck};
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
 use super::{ServiceRef, find_service, parse_address};
-use crate::masking::sees_secrets;
+use crate::masking::sees_service_secrets;
 use crate::monitor::{CallRates, GroupBy};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations, shorten};
@@ -42,7 +42,11 @@ fn describe(
     ServiceInstance {
         process: describe_process(provider, Side::Provider, service_health.disabling_rule(provider), now),
         namespace: service_health.service.id.namespace.to_string(),
-        parameters: parameters(&service_health.service, provider, sees_secrets(caller)),
+        parameters: parameters(
+            &service_health.service,
+            provider,
+            sees_service_secrets(caller, &service_health.service),
+        ),
         calls: rates.of(&provider.address.to_string()),
     }
 }
@@ -242,7 +246,7 @@ impl Operations {
         let mut sides = Vec::new();
         for address in &addresses {
             let provider = provider_at(&service, &Address::parse(address))?;
-            sides.push(parameters(&service, provider, sees_secrets(caller)));
+            sides.push(parameters(&service, provider, sees_service_secrets(caller, &service)));
         }
         Ok(compare(addresses, &sides))
     }

@@ -117,20 +117,17 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
             configs.iter().filter(|id| id.is_visible(&services, caller)).count()
         };
         let is_granted = caller
-            .scopes()
-            .is_none_or(|scopes| scopes.scope_namespace(&namespace.id));
+            .reading_bindings()
+            .any(|binding| binding.scopes.is_empty() || binding.scopes.scope_namespace(&namespace.id));
         if !is_granted && service_count == 0 && (!caller.may_use_namespace(&namespace.id) || count_configs() == 0) {
             continue;
         }
-        let may_write = caller
-            .scopes()
-            .is_none_or(|scopes| scopes.permit_writing_in(&namespace.id));
         let mut row = api::Namespace {
             id: namespace.id.to_string(),
             name: name_of(&namespace).to_owned(),
             description: namespace.label.clone().unwrap_or_default().description,
             services: service_count,
-            read_only: caller.role() < Some(Role::Operator) || !may_write,
+            read_only: !caller.acting_as(Role::Operator).may_write_in(&namespace.id),
             ..api::Namespace::default()
         };
         if !is_brief {

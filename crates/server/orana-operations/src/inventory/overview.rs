@@ -76,7 +76,7 @@ impl Operations {
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
             };
-            if caller.scopes().is_none() && !caller.is_guest() {
+            if caller.reads_everywhere() && !caller.is_guest() {
                 sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
             }
             let latest = AuditQuery {

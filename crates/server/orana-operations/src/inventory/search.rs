@@ -122,11 +122,11 @@ fn metadata_hits(service: &Service, key: &str, value: &str) -> Vec<SearchHit> {
 }
 
 /// Metadata for a text `KEY=VALUE`, and otherwise methods.
-fn detail_hits(state: &State, services: &[Arc<Service>], caller: &Caller, text: &str) -> Vec<SearchHit> {
+fn detail_hits(state: &State, services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
     let deadline = Instant::now() + DECODING_TIME;
     let words = SearchWords::new(Some(text));
-    let readable = services.iter().filter(|service| may_read_details(service, caller));
-    let hits = readable
+    let hits = services
+        .iter()
         .take_while(|_| Instant::now() < deadline)
         .flat_map(|service| match text.split_once('=') {
             Some((key, value)) => metadata_hits(service, key.trim(), value.trim()),
@@ -155,9 +155,11 @@ impl Operations {
         let namespace = request.namespace.as_deref();
         let services = visible_services(&snapshot, caller, namespace);
         let words = SearchWords::new(Some(&text));
-        let mut hits = Vec::from_iter(address_hit(&services, &text));
-        hits.extend(host_hits(&services, &text));
-        hits.extend(application_hits(&services, &words));
+        let mut readable = services.clone();
+        readable.retain(|service| may_read_details(service, caller));
+        let mut hits = Vec::from_iter(address_hit(&readable, &text));
+        hits.extend(host_hits(&readable, &text));
+        hits.extend(application_hits(&readable, &words));
 
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
@@ -182,8 +184,7 @@ impl Operations {
         hits.extend(self.config_hits(caller, &request).await?);
 
         let revision = snapshot.revision;
-        let caller = caller.clone();
-        let details = self.blocking(move |_| Ok(detail_hits(&snapshot.state, &services, &caller, &text)));
+        let details = self.blocking(move |_| Ok(detail_hits(&snapshot.state, &readable, &text)));
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,

@@ -72,7 +72,7 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
     let id = &service.id;
     // The name of an entry is a URL, which can have a token or a password.
     let ignored = service.ignored.iter().map(|entry| IgnoredEntry {
-        name: if crate::masking::sees_secrets(caller) {
+        name: if crate::masking::sees_service_secrets(caller, service) {
             entry.name.clone()
         } else {
             crate::masking::mask_node_name(&entry.name)

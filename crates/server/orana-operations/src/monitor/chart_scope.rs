@@ -97,6 +97,7 @@ mod tests {
             zxid: Zxid(1),
             at: Timestamp::UNIX_EPOCH,
             user: String::new(),
+            namespace: String::new(),
             protocol: String::new(),
             address: String::new(),
             session: None,

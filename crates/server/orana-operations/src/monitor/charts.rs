@@ -86,7 +86,7 @@ fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> O
         .application
         .as_ref()
         .map_or("/".into(), |name| application_directory(name).path);
-    if caller.scopes().is_some() {
+    if !caller.reads_everywhere() {
         query.namespace.get_or_insert_with(|| DEFAULT_NAMESPACE.to_owned());
     }
     Ok(caller.check_reading(query.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &path)?)

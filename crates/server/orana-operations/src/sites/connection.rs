@@ -84,7 +84,7 @@ impl LinkFailure {
             ClientFailure::Undecodable(cause) => rejected(format!("sends something that is not an offer: {cause}")),
             ClientFailure::Rejected(rejection) => match rejection.status {
                 StatusCode::UNAUTHORIZED => rejected(
-                    "rejects the token: it is missing, wrong, revoked or expired; create one with the role `viewer` \
+                    "rejects the token: it is missing, wrong, revoked or expired; create one with the role `reader` \
                      there, and add the site again"
                         .to_owned(),
                 ),

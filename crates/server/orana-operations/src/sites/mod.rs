@@ -109,7 +109,7 @@ pub(crate) fn is_copied(link: &SiteLink, directory: &ServiceDirectory) -> bool {
 
 /// Settings and errors can name services outside of the patterns of a caller.
 fn hide_details(link: &mut SiteLink, caller: &Caller) {
-    if caller.is_guest() || caller.scopes().is_some() {
+    if caller.is_guest() || !caller.reads_everywhere() {
         link.urls.clear();
         link.namespaces.clear();
         link.services.clear();
@@ -137,7 +137,7 @@ async fn try_link(own_site: &str, link: &LinkRecord) -> OperationResult<Vec<Stri
     };
     if response.token_can_write {
         warnings.push(format!(
-            "the token can also write at `{}`; the link only reads with it, but the role `viewer` is enough",
+            "the token can also write at `{}`; the link only reads with it, but the role `reader` is enough",
             link.name
         ));
     }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::{AccessScopes, Caller, Role};
+use orana_access::{AccessScopes, Caller, Role, RoleBinding};
 use orana_api::ProblemCode;
 use orana_api::site_offer::{OfferPage, OfferedDirectory, OfferedInstance, ReadOffer};
 use orana_catalog::{OfferedEntry, REVISION_KEY, offered_document};
@@ -55,8 +55,8 @@ impl OfferView {
             && self.caller.sees(&directory.namespace, &directory.path)
     }
 
-    fn identity(&self) -> (&[String], Option<&[String]>) {
-        (self.filter.texts(), self.caller.scopes().map(AccessScopes::texts))
+    fn identity(&self) -> (&[String], &[RoleBinding]) {
+        (self.filter.texts(), self.caller.bindings())
     }
 }
 
@@ -162,7 +162,9 @@ impl Operations {
                     site: site.to_owned(),
                     waited_ms: (started - arrived).as_millis() as u64,
                     members: self.member.members().len(),
-                    token_can_write: caller.account().is_some_and(|account| account.role > Role::Viewer),
+                    token_can_write: caller
+                        .account()
+                        .is_some_and(|account| account.role() > Some(Role::Reader)),
                     ..page
                 });
             }

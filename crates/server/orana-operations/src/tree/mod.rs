@@ -15,7 +15,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
 
 use crate::clients::{ClientTable, KnownClient};
-use crate::masking::sees_secrets;
+use crate::masking::sees_node_secrets;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
@@ -187,7 +187,7 @@ impl<'s> OpenNode<'s> {
         let is_protected = config.as_ref().is_some_and(|id| id.is_protected(&snapshot.state));
         let may_read = permissions::is_granted(caller, &self.path) && (!is_protected || caller.overrides_acls());
         let (data, encoding) = if may_read {
-            permissions::shown_data(&stored_data, sees_secrets(caller))
+            permissions::shown_data(&stored_data, sees_node_secrets(caller, &self.path))
         } else {
             (String::new(), NodeEncoding::Redacted)
         };
@@ -233,7 +233,8 @@ impl Operations {
             let mut children = Vec::new();
             for child in visible {
                 // The search must not find what the mask hides.
-                let name = permissions::shown_name(&child.name(), sees_secrets(&caller)).into_owned();
+                let name =
+                    permissions::shown_name(&child.name(), sees_node_secrets(&caller, &parent.path)).into_owned();
                 if words.is_empty() || words.occur_in(&percent::decode(&name).unwrap_or(name.as_str().into())) {
                     children.push((name, child));
                 }

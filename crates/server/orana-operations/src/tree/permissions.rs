@@ -9,7 +9,7 @@ use orana_catalog::ConfigId;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeRef, Permission, State, path};
 
-use crate::masking::{MASK, mask_node_name, mask_text, sees_secrets};
+use crate::masking::{MASK, mask_node_name, mask_text, sees_node_secrets};
 
 /// Whether the grants cover the node.
 pub(super) fn is_granted(caller: &Caller, path: &str) -> bool {
@@ -18,7 +18,7 @@ pub(super) fn is_granted(caller: &Caller, path: &str) -> bool {
 
 /// Whether the caller may learn that the node exists. It needs the directories above its own nodes.
 pub(super) fn is_visible(caller: &Caller, path: &str) -> bool {
-    is_granted(caller, path) || path == "/" || caller.scopes().is_some_and(|scopes| scopes.lead_through(path))
+    is_granted(caller, path) || path == "/" || caller.passes_through(path)
 }
 
 /// Whether its ACL lets the caller read a node. As on all other routes, only an administrator has more
@@ -50,13 +50,15 @@ pub(crate) fn shown_path(state: &State, path: &str, caller: &Caller) -> Option<S
     if !is_listed || !is_granted(caller, path) {
         return None;
     }
-    let names = path.split('/').map(|name| shown_name(name, sees_secrets(caller)));
+    let names = path
+        .split('/')
+        .map(|name| shown_name(name, sees_node_secrets(caller, path)));
     Some(Vec::from_iter(names).join("/"))
 }
 
 /// The path of the node that the caller knows by `shown`. Of several nodes with one masked name, it is the oldest.
 pub(super) fn stored_path(state: &State, shown: &str, caller: &Caller) -> Option<String> {
-    if sees_secrets(caller) || !shown.contains(MASK) {
+    if sees_node_secrets(caller, shown) || !shown.contains(MASK) {
         return Some(shown.to_owned());
     }
     // Each masked name costs a search of its directory, and only the last name of a path is a URL in practice.

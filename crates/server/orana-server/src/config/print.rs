@@ -32,6 +32,9 @@ impl fmt::Display for LoadedConfig {
                 let line = match key.field {
                     SettingField::SuperDigest(_) if text.is_empty() => format!("# {} is not set", key.name),
                     SettingField::SuperDigest(_) => format!("# {} is set and not shown", key.name),
+                    SettingField::HttpUrl(_) if text.contains('@') => {
+                        format!("# {} has credentials and is not shown", key.name)
+                    }
                     // Without a unit, TOML reads a size as a number.
                     SettingField::Flag(_) | SettingField::Count(..) => format!("{} = {text}", key.name),
                     SettingField::Size(..) if is_number => format!("{} = {text}", key.name),

@@ -111,8 +111,8 @@ pub(super) async fn admit(
     // Credentials without effect must not free a certificate from the limits of its user.
     let caller = caller.filter(|caller| caller.account().is_some());
     let caller = caller.unwrap_or_else(|| access.identify(origin, certificate));
-    if let PathAccess::Role(role) = required {
-        caller.require(role, method.as_str(), path)?;
+    match required {
+        PathAccess::Role(role) => caller.assume(role, method.as_str(), path),
+        PathAccess::Public | PathAccess::CheckedByRoute => Ok(caller),
     }
-    Ok(caller)
 }

@@ -176,7 +176,7 @@ fn find_left_behind(state: &State) -> Vec<MigrationWarning> {
     let configs = configs.iter().filter(|id| !id.is_in_tree());
     let directories = state.directories_with_settings();
     let settings = directories.iter().map(|directory| state.settings(directory).count());
-    let accounts = [AccountKind::User, AccountKind::Token].map(|kind| Account::all(state, kind).len());
+    let accounts = [AccountKind::User, AccountKind::Service].map(|kind| Account::all(state, kind).len());
     let others = [
         (
             configs.count(),

@@ -61,11 +61,11 @@ async fn create_teams(site: Rc<Site>) -> Reply<()> {
 }
 
 async fn link(follower: Rc<Site>, source: Rc<Site>) -> Reply<()> {
-    let token = json!({"name": follower.id.name(), "role": "viewer"});
+    let token = json!({"name": follower.id.name(), "role": "reader"});
     let token = source
         .console(Team::Production)
         .http
-        .send_json("POST", "/v1/tokens", token)
+        .send_json("POST", "/v1/service-accounts", token)
         .await?
         .json();
     tokio::time::sleep(SETTLE_TIME / 3).await;

@@ -65,9 +65,9 @@ areas! {
     Drains = "drains",
     /// One record that each new drain changes, so that two drains cannot take the last two instances together.
     DrainSequence = "drain-sequence",
-    /// Users and tokens, by kind and name.
+    /// Users and service accounts, by kind and name, and the last use of each token.
     Accounts = "accounts",
-    /// Sessions closed by a logout, each with the time at which its record may be removed.
+    /// The sessions that an account has closed by a logout, by kind and name of the account.
     ClosedSessions = "closed-sessions",
     /// Links to other sites, by site.
     SiteLinks = "site-links",

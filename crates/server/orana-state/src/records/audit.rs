@@ -2,6 +2,7 @@
 //! rejected. The command that makes a change also writes its entry, so no change can lack one.
 
 mod areas;
+mod eviction;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::fork::CLIENT_TIME_SCHEME;
+use crate::growth::namespace_of_config;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
@@ -77,6 +79,8 @@ pub struct AuditEntry {
     pub at: Timestamp,
     /// The authenticated user or token; empty for an anonymous client.
     pub user: String,
+    /// The namespace whose share of the log the entry uses; empty if it concerns none.
+    pub namespace: String,
     /// The protocol adapter of the client; empty for the server itself.
     pub protocol: String,
     /// The IP address of the client.
@@ -101,6 +105,8 @@ pub struct AuditHeader {
     pub at: Timestamp,
     /// The authenticated user or token; empty for an anonymous client.
     pub user: String,
+    /// The namespace whose share of the log the entry uses; empty if it concerns none.
+    pub namespace: String,
     /// The protocol adapter of the client; empty for the server itself.
     pub protocol: String,
     /// The IP address of the client.
@@ -317,10 +323,13 @@ impl State {
                 CommandAction::Audited(_) | CommandAction::SetInstance(_)
             );
         let area = area_of(note.event.category(), is_from_operator);
+        let of_config = texts.first().or(canaries.first()).map(|path| namespace_of_config(path));
+        let namespace = of_config.or(note.event.namespace()).unwrap_or_default().to_owned();
         let entry = AuditEntry {
             zxid: self.zxid,
             at: self.at,
             user,
+            namespace,
             protocol,
             address,
             session: command.issuer,

@@ -191,9 +191,15 @@ pub enum AuditEvent {
     UserUpdated(AuditedAccount),
     /// A user was removed.
     UserRemoved(AuditedAccount),
-    /// A token was created.
+    /// A service account was created.
+    ServiceAccountAdded(AuditedAccount),
+    /// The permissions of a service account were changed.
+    ServiceAccountUpdated(AuditedAccount),
+    /// A service account was deleted.
+    ServiceAccountRemoved(AuditedAccount),
+    /// A service account got a second token.
     TokenAdded(AuditedAccount),
-    /// A token was revoked.
+    /// One of the two tokens of a service account was revoked.
     TokenRemoved(AuditedAccount),
     /// A ZooKeeper client changed the ACL of a node.
     AclSet {
@@ -291,6 +297,9 @@ impl AuditEvent {
             | Self::UserAdded(_)
             | Self::UserUpdated(_)
             | Self::UserRemoved(_)
+            | Self::ServiceAccountAdded(_)
+            | Self::ServiceAccountUpdated(_)
+            | Self::ServiceAccountRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::BackupStarted { .. }
@@ -356,6 +365,9 @@ impl AuditEvent {
             | Self::UserAdded(_)
             | Self::UserUpdated(_)
             | Self::UserRemoved(_)
+            | Self::ServiceAccountAdded(_)
+            | Self::ServiceAccountUpdated(_)
+            | Self::ServiceAccountRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }
@@ -418,6 +430,9 @@ impl AuditEvent {
             | Self::UserAdded(_)
             | Self::UserUpdated(_)
             | Self::UserRemoved(_)
+            | Self::ServiceAccountAdded(_)
+            | Self::ServiceAccountUpdated(_)
+            | Self::ServiceAccountRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }

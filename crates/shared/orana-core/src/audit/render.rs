@@ -48,6 +48,9 @@ impl AuditEvent {
             Self::UserAdded(_) => "add user",
             Self::UserUpdated(_) => "change user",
             Self::UserRemoved(_) => "remove user",
+            Self::ServiceAccountAdded(_) => "add service account",
+            Self::ServiceAccountUpdated(_) => "change service account",
+            Self::ServiceAccountRemoved(_) => "remove service account",
             Self::TokenAdded(_) => "add token",
             Self::TokenRemoved(_) => "remove token",
             Self::AclSet { .. } => "set ACL",
@@ -94,6 +97,9 @@ impl AuditEvent {
             | Self::UserAdded(account)
             | Self::UserUpdated(account)
             | Self::UserRemoved(account)
+            | Self::ServiceAccountAdded(account)
+            | Self::ServiceAccountUpdated(account)
+            | Self::ServiceAccountRemoved(account)
             | Self::TokenAdded(account)
             | Self::TokenRemoved(account) => format!("{} ({})", account.name, account.role),
             Self::ConfigsDeleted(configs) => join_data_ids(configs),

@@ -44,7 +44,7 @@ pub struct AuditedInstance {
 pub struct AuditedAccount {
     /// The name of the account.
     pub name: String,
-    /// The name of its role at the time, such as `viewer`.
+    /// Its role bindings at the time, such as `viewer` or `viewer operator=namespace:test`.
     pub role: String,
 }
 

@@ -44,8 +44,14 @@ impl AuditEvent {
             | Self::UserAdded(account)
             | Self::UserUpdated(account)
             | Self::UserRemoved(account)
+            | Self::ServiceAccountAdded(account)
+            | Self::ServiceAccountUpdated(account)
+            | Self::ServiceAccountRemoved(account)
             | Self::TokenAdded(account)
-            | Self::TokenRemoved(account) => truncate_text(&mut account.name),
+            | Self::TokenRemoved(account) => {
+                truncate_text(&mut account.name);
+                truncate_text(&mut account.role);
+            }
             Self::ConfigsDeleted(configs) => truncate_list(configs, truncate_config),
             Self::ConfigsImported { namespace } => namespace.iter_mut().for_each(truncate_text),
             Self::ConfigsCloned { from, to } => {

@@ -7,7 +7,7 @@ const PASSWORD = 'correct-horse';
 const statusWith = async (shop, path, authorization) => (await fetch(shop.console + path, { headers: { authorization } })).status;
 
 module.exports = {
-  async 'create the administrator, a user and a token'(operator, shop) {
+  async 'create the administrator, a user and a service account'(operator, shop) {
     await operator.go('Access');
     await operator.open('Create administrator');
     await operator.type('Setup secret', shop.setupSecret);
@@ -27,16 +27,16 @@ module.exports = {
     assert.equal(await statusWith(shop, '/v1/configs/dev/SHOP/order-service.yaml', bob), 200);
     assert.equal(await statusWith(shop, '/v1/configs/public/SHOP/order-service.yaml', bob), 403);
 
-    await operator.open('Tokens');
-    await operator.open('New token');
+    await operator.open('Service accounts');
+    await operator.open('New service account');
     await operator.type('Name', 'ci');
-    await operator.confirm('Create token');
+    await operator.confirm('Create service account');
     const token = `Bearer ${await operator.main.locator('.notice + .code pre').innerText()}`;
     assert.equal(await statusWith(shop, '/v1/services', token), 200);
-    await operator.open('All tokens');
-    await operator.menu('Revoke token');
-    await operator.confirm('Revoke token');
-    await operator.sees('No tokens yet');
+    await operator.open('All service accounts');
+    await operator.menu('Delete service account');
+    await operator.confirm('Delete service account');
+    await operator.sees('No service accounts yet');
     assert.equal(await statusWith(shop, '/v1/services', token), 401);
   },
 };

@@ -1,8 +1,11 @@
-//! The reviews that create, change and remove users and tokens.
+//! The reviews that create, change and remove users and service accounts.
 
 use askama::Template;
-use orana_api::accounts::{AddToken, AddUser, ChangeUser, ListUsers, NewToken, RemoveToken, RemoveUser, Role, User};
-use orana_api::{MAX_PAGE_SIZE, Problem, ProblemCode, TextList, message};
+use orana_api::accounts::{
+    AddServiceAccount, AddUser, ChangeServiceAccount, ChangeUser, ListServiceAccounts, ListUsers, NewToken,
+    RemoveServiceAccount, RemoveUser, RevokeToken, Role, RoleBinding, RotateToken,
+};
+use orana_api::{MAX_PAGE_SIZE, Problem, ProblemCode, message};
 
 use super::{AccessTab, head, may_manage_accounts};
 use crate::html::Html;
@@ -10,7 +13,10 @@ use crate::page::{Page, PageResponse, PageResult, Review};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 
-const ROLES: [Role; 4] = [Role::Viewer, Role::Client, Role::Operator, Role::Admin];
+/// The roles that can be combined.
+const SCOPED_ROLES: [Role; 4] = [Role::Viewer, Role::Reader, Role::Client, Role::Operator];
+/// The empty rows for further bindings.
+const SPARE_BINDINGS: usize = 2;
 /// The lifetimes of a token in days; 0 for none.
 const LIFETIMES: [u32; 5] = [7, 30, 90, 365, 0];
 const DEFAULT_LIFETIME: &str = "90d";
@@ -19,7 +25,17 @@ const DEFAULT_LIFETIME: &str = "90d";
 enum AccountForm {
     NewUser,
     StoredUser,
-    NewToken,
+    NewServiceAccount,
+    StoredServiceAccount,
+}
+
+/// The values in the fields of an [`AccountForm`].
+#[derive(Default)]
+struct AccountFields {
+    name: String,
+    bindings: Vec<RoleBinding>,
+    digest_md5: bool,
+    by_certificate: bool,
 }
 
 #[derive(Template)]
@@ -27,8 +43,13 @@ enum AccountForm {
 struct AccountTemplate<'a> {
     request: &'a PageRequest,
     form: AccountForm,
-    /// The values in the fields.
-    account: &'a User,
+    account: &'a AccountFields,
+}
+
+#[derive(Template)]
+#[template(path = "access/lifetime.html")]
+struct LifetimeTemplate<'a> {
+    request: &'a PageRequest,
 }
 
 #[derive(Template)]
@@ -44,37 +65,56 @@ fn check_role(request: &PageRequest) -> ApiResult<()> {
     if may_manage_accounts(request) {
         return Ok(());
     }
-    let cause = message!(AdministratorNeeded, "only an administrator can manage users and tokens");
+    let cause = message!(
+        AdministratorNeeded,
+        "only an administrator can manage users and service accounts"
+    );
     Err(Problem::new(ProblemCode::Forbidden, cause).into())
 }
 
-fn posted_account(request: &PageRequest) -> ApiResult<User> {
-    Ok(User {
-        name: request.value("name").trim().to_owned(),
+/// The first binding is in the fields `role` and `scopes`, and the others in `role1`, `scopes1` and so on.
+fn posted_account(request: &PageRequest) -> ApiResult<AccountFields> {
+    let scopes_in = |field: &str| request.list(field).map(|list| list.0).unwrap_or_default();
+    let mut bindings = vec![RoleBinding {
         role: request.term("role")?.unwrap_or_default(),
-        scopes: request.list("scopes").map(|list| list.0).unwrap_or_default(),
+        scopes: scopes_in("scopes"),
+    }];
+    for row in (1..).take_while(|row| request.form.get(&format!("role{row}")).is_some()) {
+        if let Some(role) = request.term(&format!("role{row}"))? {
+            let scopes = scopes_in(&format!("scopes{row}"));
+            bindings.push(RoleBinding { role, scopes });
+        }
+    }
+    Ok(AccountFields {
+        name: request.value("name").trim().to_owned(),
+        bindings,
         digest_md5: request.flag("digest_md5"),
         by_certificate: request.flag("by_certificate"),
     })
 }
 
-fn review(request: &PageRequest, form: AccountForm, account: &User, problem: Option<Box<Problem>>) -> PageResult {
-    let (title, confirm, tab) = match form {
-        AccountForm::NewUser => (
-            request.say("access-new-user"),
-            request.say("access-create-user"),
-            AccessTab::Users,
+fn review(
+    request: &PageRequest,
+    form: AccountForm,
+    account: &AccountFields,
+    problem: Option<Box<Problem>>,
+) -> PageResult {
+    let (title, confirm) = match form {
+        AccountForm::NewUser => (request.say("access-new-user"), request.say("access-create-user")),
+        AccountForm::StoredUser => (request.say("access-change-user"), request.say("access-save-user")),
+        AccountForm::NewServiceAccount => (
+            request.say("access-new-service-account"),
+            request.say("access-create-service-account"),
         ),
-        AccountForm::StoredUser => (
-            request.say("access-change-user"),
-            request.say("access-save-user"),
-            AccessTab::Users,
+        AccountForm::StoredServiceAccount => (
+            request.say("access-change-service-account"),
+            request.say("access-save-service-account"),
         ),
-        AccountForm::NewToken => (
-            request.say("access-new-token"),
-            request.say("access-create-token"),
-            AccessTab::Tokens,
-        ),
+    };
+    let tab = if form.is_of_user() {
+        AccessTab::Users
+    } else {
+        AccessTab::ServiceAccounts
     };
     let review = Review {
         title: title.with("name", &account.name).html(),
@@ -98,8 +138,9 @@ pub(super) async fn add_user(request: &PageRequest) -> PageResult {
     let user = AddUser {
         name: account.name.clone(),
         password: request.value("password").to_owned(),
-        role: Some(account.role),
-        scopes: request.list("scopes"),
+        role: None,
+        scopes: None,
+        bindings: Some(account.bindings.clone()),
         digest_md5: Some(account.digest_md5),
         by_certificate: Some(account.by_certificate),
         reason: request.text("reason"),
@@ -119,20 +160,27 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
             ..ListUsers::default()
         };
         let users = request.call_quietly(&query).await?.users;
-        return match users.iter().find(|user| user.name == name) {
-            Some(stored) => review(request, AccountForm::StoredUser, stored, None),
-            None => PageResponse::not_found(),
+        let Some(stored) = users.into_iter().find(|user| user.name == name) else {
+            return PageResponse::not_found();
         };
+        let account = AccountFields {
+            name: stored.name,
+            bindings: stored.bindings,
+            digest_md5: stored.digest_md5,
+            by_certificate: stored.by_certificate,
+        };
+        return review(request, AccountForm::StoredUser, &account, None);
     }
-    let account = User {
+    let account = AccountFields {
         name: name.to_owned(),
         ..posted_account(request)?
     };
     let change = ChangeUser {
         name: name.to_owned(),
         password: request.text("password"),
-        role: Some(account.role),
-        scopes: Some(TextList(account.scopes.clone())),
+        role: None,
+        scopes: None,
+        bindings: Some(account.bindings.clone()),
         digest_md5: Some(account.digest_md5),
         by_certificate: Some(account.by_certificate),
         reason: request.text("reason"),
@@ -143,33 +191,127 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
     }
 }
 
-pub(super) async fn add_token(request: &PageRequest) -> PageResult {
+pub(super) async fn add_service_account(request: &PageRequest) -> PageResult {
     check_role(request)?;
     let account = posted_account(request)?;
     if !request.is_confirmed() {
-        return review(request, AccountForm::NewToken, &account, None);
+        return review(request, AccountForm::NewServiceAccount, &account, None);
     }
-    let token = AddToken {
+    let addition = AddServiceAccount {
         name: account.name.clone(),
-        role: Some(account.role),
-        scopes: request.list("scopes"),
+        bindings: Some(account.bindings.clone()),
         duration: request.parsed("for")?,
         reason: request.text("reason"),
+        ..AddServiceAccount::default()
     };
-    match request.call(&token).await {
-        Ok(token) => {
-            let template = SecretTemplate {
-                request,
-                head: head(request, AccessTab::Tokens),
-                token: &token,
-            };
-            Page::new(request.say("access-tokens"), &template).show()
-        }
-        Err(problem) => review(request, AccountForm::NewToken, &account, Some(problem)),
+    match request.call(&addition).await {
+        Ok(token) => show_token(request, &token),
+        Err(problem) => review(request, AccountForm::NewServiceAccount, &account, Some(problem)),
     }
 }
 
-/// Removes a user or revokes a token.
+fn show_token(request: &PageRequest, token: &NewToken) -> PageResult {
+    let template = SecretTemplate {
+        request,
+        head: head(request, AccessTab::ServiceAccounts),
+        token,
+    };
+    Page::new(request.say("access-service-accounts"), &template).show()
+}
+
+pub(super) async fn change_service_account(request: &PageRequest, name: &str) -> PageResult {
+    check_role(request)?;
+    let mut account = AccountFields {
+        name: name.to_owned(),
+        ..posted_account(request)?
+    };
+    if !request.is_confirmed() {
+        let query = ListServiceAccounts {
+            q: Some(name.to_owned()),
+            size: Some(MAX_PAGE_SIZE),
+            ..ListServiceAccounts::default()
+        };
+        let accounts = request.call_quietly(&query).await?.service_accounts;
+        let Some(stored) = accounts.into_iter().find(|stored| stored.name == name) else {
+            return PageResponse::not_found();
+        };
+        account.bindings = stored.bindings;
+        return review(request, AccountForm::StoredServiceAccount, &account, None);
+    }
+    let change = ChangeServiceAccount {
+        name: name.to_owned(),
+        bindings: Some(account.bindings.clone()),
+        reason: request.text("reason"),
+        ..ChangeServiceAccount::default()
+    };
+    match request.call(&change).await {
+        Ok(_) => PageResponse::redirect(AccessTab::ServiceAccounts.link(request)),
+        Err(problem) => review(request, AccountForm::StoredServiceAccount, &account, Some(problem)),
+    }
+}
+
+pub(super) async fn rotate_token(request: &PageRequest, name: &str) -> PageResult {
+    check_role(request)?;
+    let mut problem = None;
+    if request.is_confirmed() {
+        let rotation = RotateToken {
+            name: name.to_owned(),
+            duration: request.parsed("for")?,
+            reason: request.text("reason"),
+        };
+        match request.call(&rotation).await {
+            Ok(token) => return show_token(request, &token),
+            Err(rejection) => problem = Some(rejection),
+        }
+    }
+    let review = Review {
+        title: request.say("access-rotate-title").with("name", name).html(),
+        concerns_server: true,
+        subtitle: request.say("access-rotate-effect").html(),
+        body: Html::of(&LifetimeTemplate { request }),
+        problem,
+        asks_reason: true,
+        confirm: Some(request.say("access-rotate").html()),
+        back: AccessTab::ServiceAccounts.link(request),
+        ..Review::default()
+    };
+    review.show(request)
+}
+
+pub(super) async fn revoke_token(request: &PageRequest, name: &str, id: &str) -> PageResult {
+    check_role(request)?;
+    let back = AccessTab::ServiceAccounts.link(request);
+    let mut problem = None;
+    if request.is_confirmed() {
+        let revocation = RevokeToken {
+            name: name.to_owned(),
+            id: id.to_owned(),
+            reason: request.text("reason"),
+        };
+        match request.call(&revocation).await {
+            Ok(_) => return PageResponse::redirect(back),
+            Err(rejection) => problem = Some(rejection),
+        }
+    }
+    let review = Review {
+        title: request
+            .say("access-revoke-title")
+            .with("name", name)
+            .with("id", id)
+            .html(),
+        concerns_server: true,
+        subtitle: request.say("access-revoke-effect").html(),
+        problem,
+        asks_reason: true,
+        confirm: Some(request.say("access-revoke").html()),
+        is_destructive: true,
+        back,
+        ..Review::default()
+    };
+    review.show(request)
+}
+
+/// Removes a user or a service account.
 pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) -> PageResult {
     check_role(request)?;
     let mut problem = None;
@@ -179,7 +321,7 @@ pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) ->
         let removed = if tab == AccessTab::Users {
             request.call(&RemoveUser { name, reason }).await.map(drop)
         } else {
-            request.call(&RemoveToken { name, reason }).await.map(drop)
+            request.call(&RemoveServiceAccount { name, reason }).await.map(drop)
         };
         match removed {
             Ok(()) => return PageResponse::redirect(tab.link(request)),
@@ -203,14 +345,43 @@ pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) ->
     review.show(request)
 }
 
+impl AccountForm {
+    fn is_of_user(self) -> bool {
+        matches!(self, AccountForm::NewUser | AccountForm::StoredUser)
+    }
+}
+
 impl AccountTemplate<'_> {
-    /// Each role, and whether it is chosen.
+    /// Each role of the first binding, and whether it is chosen.
     fn roles(&self) -> Vec<(Role, bool)> {
-        let only_for_tokens = (self.form == AccountForm::NewToken).then_some(Role::Drainer);
-        let roles = ROLES.into_iter().chain(only_for_tokens);
-        roles.map(|role| (role, role == self.account.role)).collect()
+        let chosen = self.account.bindings.first().map(|binding| binding.role);
+        let drainer = (!self.form.is_of_user()).then_some(Role::Drainer);
+        let roles = SCOPED_ROLES.into_iter().chain([Role::Admin]).chain(drainer);
+        roles.map(|role| (role, Some(role) == chosen)).collect()
     }
 
+    /// The numbers of the rows for the other bindings.
+    fn further_rows(&self) -> Vec<usize> {
+        (1..self.account.bindings.len() + SPARE_BINDINGS).collect()
+    }
+
+    /// Each role of a further binding, and whether it is chosen.
+    fn further_roles(&self, row: &usize) -> Vec<(Role, bool)> {
+        let chosen = self.account.bindings.get(*row).map(|binding| binding.role);
+        SCOPED_ROLES.map(|role| (role, Some(role) == chosen)).into()
+    }
+
+    fn scopes(&self, row: &usize) -> String {
+        let binding = self.account.bindings.get(*row);
+        binding.map(|binding| binding.scopes.join(", ")).unwrap_or_default()
+    }
+
+    fn lifetime_field(&self) -> Html {
+        Html::of(&LifetimeTemplate { request: self.request })
+    }
+}
+
+impl LifetimeTemplate<'_> {
     /// Value and label of each lifetime, and whether it is chosen.
     fn lifetimes(&self) -> Vec<(String, Html, bool)> {
         let chosen = self.request.form.get("for").unwrap_or(DEFAULT_LIFETIME);
@@ -223,9 +394,5 @@ impl AccountTemplate<'_> {
             (value, label.html(), is_chosen)
         };
         LIFETIMES.map(option).into()
-    }
-
-    fn scopes(&self) -> String {
-        self.account.scopes.join(", ")
     }
 }

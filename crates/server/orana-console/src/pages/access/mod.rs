@@ -1,10 +1,12 @@
-//! Users, tokens, the own password, and the self-check.
+//! Users, service accounts, the own password, and the self-check.
 
 mod forms;
 
 use askama::Template;
 use orana_api::Problem;
-use orana_api::accounts::{ChangePassword, ListTokens, ListUsers, Role, Token, TokenList, UserList};
+use orana_api::accounts::{
+    ChangePassword, ListServiceAccounts, ListUsers, Role, RoleBinding, ServiceAccountList, Token, UserList,
+};
 use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck};
 
 use crate::html::Html;
@@ -16,7 +18,7 @@ use crate::ui::{self, Level};
 #[derive(Clone, Copy, PartialEq)]
 enum AccessTab {
     Users,
-    Tokens,
+    ServiceAccounts,
     Password,
     SelfCheck,
 }
@@ -37,10 +39,10 @@ struct UsersTemplate<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "access/tokens.html")]
-struct TokensTemplate<'a> {
+#[template(path = "access/service_accounts.html")]
+struct ServiceAccountsTemplate<'a> {
     request: &'a PageRequest,
-    list: TokenList,
+    list: ServiceAccountList,
 }
 
 #[derive(Template)]
@@ -63,13 +65,16 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [] if request.session.name.is_some() => password(request).await,
         [] | ["self-check"] => self_check(request).await,
         ["users"] => users(request).await,
-        ["tokens"] => tokens(request).await,
+        ["service-accounts"] => service_accounts(request).await,
         ["password"] => password(request).await,
         ["new-user"] => forms::add_user(request).await,
-        ["new-token"] => forms::add_token(request).await,
+        ["new-service-account"] => forms::add_service_account(request).await,
         ["users", name] => forms::change_user(request, name).await,
         ["users", name, "remove"] => forms::remove(request, AccessTab::Users, name).await,
-        ["tokens", name, "remove"] => forms::remove(request, AccessTab::Tokens, name).await,
+        ["service-accounts", name] => forms::change_service_account(request, name).await,
+        ["service-accounts", name, "rotate"] => forms::rotate_token(request, name).await,
+        ["service-accounts", name, "revoke", id] => forms::revoke_token(request, name, id).await,
+        ["service-accounts", name, "remove"] => forms::remove(request, AccessTab::ServiceAccounts, name).await,
         _ => PageResponse::not_found(),
     }
 }
@@ -82,12 +87,18 @@ fn head(request: &PageRequest, tab: AccessTab) -> Html {
     Html::of(&HeadTemplate { request, tab })
 }
 
-/// The places where the role of an account applies.
-fn scope(request: &PageRequest, scopes: &[String]) -> Html {
-    if scopes.is_empty() {
-        return request.say("access-everywhere").html();
+/// The role of a binding, and where it applies.
+fn binding(request: &PageRequest, binding: &RoleBinding) -> Html {
+    let role = request.label("role", binding.role);
+    if binding.scopes.is_empty() {
+        return role.html();
     }
-    Html::join(scopes.iter().map(ui::code), " ")
+    let scopes = Html::join(binding.scopes.iter().map(ui::code), " ");
+    request
+        .say("access-binding")
+        .markup("role", role)
+        .markup("scopes", scopes)
+        .html()
 }
 
 /// The translated subject of a self-check result, such as a protocol with its address.
@@ -111,14 +122,18 @@ async fn users(request: &PageRequest) -> PageResult {
     Page::new(request.say("access-users"), &UsersTemplate { request, list }).show()
 }
 
-async fn tokens(request: &PageRequest) -> PageResult {
-    let query = ListTokens {
+async fn service_accounts(request: &PageRequest) -> PageResult {
+    let query = ListServiceAccounts {
         q: request.text("q"),
         page: request.parsed("page")?,
-        ..ListTokens::default()
+        ..ListServiceAccounts::default()
     };
     let list = request.call(&query).await?;
-    Page::new(request.say("access-tokens"), &TokensTemplate { request, list }).show()
+    Page::new(
+        request.say("access-service-accounts"),
+        &ServiceAccountsTemplate { request, list },
+    )
+    .show()
 }
 
 async fn password(request: &PageRequest) -> PageResult {
@@ -156,7 +171,7 @@ impl AccessTab {
     fn name(self) -> &'static str {
         match self {
             AccessTab::Users => "users",
-            AccessTab::Tokens => "tokens",
+            AccessTab::ServiceAccounts => "service-accounts",
             AccessTab::Password => "password",
             AccessTab::SelfCheck => "self-check",
         }
@@ -172,7 +187,7 @@ impl HeadTemplate<'_> {
     fn tabs(&self) -> Vec<AccessTab> {
         let mut tabs = Vec::new();
         if may_manage_accounts(self.request) {
-            tabs.extend([AccessTab::Users, AccessTab::Tokens]);
+            tabs.extend([AccessTab::Users, AccessTab::ServiceAccounts]);
         }
         if self.request.session.name.is_some() {
             tabs.push(AccessTab::Password);
@@ -188,18 +203,12 @@ impl HeadTemplate<'_> {
             Some(name) => request.say("access-you-are").with("name", name),
             None => request.say("access-anonymous"),
         };
-        let sentence = sentence.markup("role", request.label("role", session.role.unwrap_or_default()));
-        if session.scopes.is_empty() {
-            return sentence.html();
-        }
-        let limits = request
-            .say("access-your-limits")
-            .markup("scopes", scope(request, &session.scopes));
-        Html::join([sentence, limits], " ")
+        let bindings = session.bindings.iter().map(|one| binding(request, one));
+        sentence.markup("bindings", Html::join(bindings, " · ")).html()
     }
 }
 
-impl TokensTemplate<'_> {
+impl ServiceAccountsTemplate<'_> {
     fn expiry(&self, token: &Token) -> Html {
         match token.expires_at {
             None => ui::state(Level::Warn, self.request.say("access-never-expires")),

@@ -152,6 +152,7 @@ mod tests {
             site: "west".to_owned(),
             account: account.to_owned(),
             keep: Duration::from_secs(60),
+            scopes: Vec::new(),
             written_at: Timestamp::UNIX_EPOCH,
         }
     }

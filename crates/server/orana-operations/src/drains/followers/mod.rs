@@ -134,6 +134,10 @@ impl Operations {
             site: request.follower.clone(),
             account: account.to_owned(),
             keep,
+            scopes: caller
+                .reading_bindings()
+                .map(|binding| binding.scopes.clone())
+                .collect(),
             written_at: Timestamp::UNIX_EPOCH,
         })
     }
@@ -142,7 +146,7 @@ impl Operations {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
         match of_account.iter().find(|known| known.site == follower.site) {
-            Some(known) if !known.is_outdated(follower.keep, wall_time()) => Ok(()),
+            Some(known) if !known.is_outdated(follower, wall_time()) => Ok(()),
             None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(OperationError::conflict(format!(
                 "{MAX_FOLLOWERS_OF_ACCOUNT} sites follow this one with the same token; give each site its own"
             ))),
@@ -193,7 +197,7 @@ impl Operations {
         }
         let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
         let now = wall_time();
-        let sees_accounts = !caller.is_guest() && caller.scopes().is_none();
+        let sees_accounts = !caller.is_guest() && caller.reads_everywhere();
         let describe = |follower: FollowerRecord| {
             let id = follower.id();
             let own = heard.iter().filter(|one| one.id == id);
@@ -213,7 +217,8 @@ impl Operations {
 
     /// How far a drain is at each follower.
     pub(super) async fn observe_followers(&self, drain: &DrainRecord) -> Vec<FollowerDrain> {
-        let followers = self.member.read(FollowerRecord::all);
+        let mut followers = self.member.read(FollowerRecord::all);
+        followers.retain(|follower| follower.may_hold_copies(drain));
         if followers.is_empty() || !drain.concerns_followers() {
             return Vec::new();
         }

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use orana_access::AccessScopes;
 use orana_core::Timestamp;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
-use super::MAX_KEEP;
+use super::{DrainRecord, MAX_KEEP};
 
 /// A follower that goes on asking gets its record written again after this time.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
@@ -19,11 +20,12 @@ const FORGET_MARGIN: Duration = Duration::from_secs(60);
 #[derive(Serialize, Deserialize)]
 struct FollowerSettings {
     keep: Duration,
+    scopes: Vec<AccessScopes>,
 }
 
 impl Record for FollowerSettings {
     const AREA: Area = Area::SiteFollowers;
-    const VERSION: u8 = 1;
+    const VERSION: u8 = 2;
 }
 
 /// A site that links to this one.
@@ -34,18 +36,25 @@ pub(super) struct FollowerRecord {
     pub(super) account: String,
     /// How long it keeps its copies after the last answer.
     pub(super) keep: Duration,
+    /// The scopes of each binding with which its account can read the offer.
+    pub(super) scopes: Vec<AccessScopes>,
     pub(super) written_at: Timestamp,
 }
 
 impl FollowerRecord {
-    /// A follower whose record is corrupted may keep its copies for the longest time.
+    /// A follower whose record is corrupted may keep copies of everything for the longest time.
     fn decode(record: RecordRef<'_>) -> FollowerRecord {
         let (site, account) = record.name.split_once('@').unwrap_or((record.name, ""));
         let settings = FollowerSettings::from_bytes(&[record.name], record.data);
+        let settings = settings.unwrap_or_else(|_| FollowerSettings {
+            keep: MAX_KEEP,
+            scopes: vec![AccessScopes::default()],
+        });
         FollowerRecord {
             site: site.to_owned(),
             account: account.to_owned(),
-            keep: settings.map_or(MAX_KEEP, |settings| settings.keep).min(MAX_KEEP),
+            keep: settings.keep.min(MAX_KEEP),
+            scopes: settings.scopes,
             written_at: record.changed_at,
         }
     }
@@ -66,16 +75,30 @@ impl FollowerRecord {
     }
 
     pub(super) fn save(&self) -> RecordWrite {
-        FollowerSettings { keep: self.keep }.put(&[&self.id()])
+        let settings = FollowerSettings {
+            keep: self.keep,
+            scopes: self.scopes.clone(),
+        };
+        settings.put(&[&self.id()])
     }
 
     pub(super) fn removal(&self) -> RecordWrite {
         FollowerSettings::delete(&[&self.id()])
     }
 
-    /// Whether a question of the follower at `now` must write the record again.
-    pub(super) fn is_outdated(&self, keep: Duration, now: Timestamp) -> bool {
-        self.keep != keep || now >= self.written_at + REFRESH_INTERVAL
+    /// Whether the follower can have a copy of a drained instance. A drain waits for no other follower, so an account
+    /// cannot delay the drains outside its scopes by claiming to be a site.
+    pub(super) fn may_hold_copies(&self, drain: &DrainRecord) -> bool {
+        let mut directories = drain.directories.iter();
+        directories.any(|directory| {
+            let mut scopes = self.scopes.iter();
+            scopes.any(|scopes| scopes.permit_reading(&directory.namespace, &directory.path))
+        })
+    }
+
+    /// Whether a request of the follower at `now` must write the record again.
+    pub(super) fn is_outdated(&self, current: &FollowerRecord, now: Timestamp) -> bool {
+        self.keep != current.keep || self.scopes != current.scopes || now >= self.written_at + REFRESH_INTERVAL
     }
 
     /// Whether the follower has been silent for so long that its copies must have gone.
@@ -95,6 +118,7 @@ mod tests {
             site: "west".to_owned(),
             account: String::new(),
             keep,
+            scopes: Vec::new(),
             written_at: Timestamp::UNIX_EPOCH,
         };
         for (now, is_outdated, is_abandoned) in [
@@ -104,9 +128,13 @@ mod tests {
             (960_001, true, true),
         ] {
             let now = Timestamp::from_millis(now);
-            assert_eq!(record.is_outdated(keep, now), is_outdated, "at {now}");
+            assert_eq!(record.is_outdated(&record, now), is_outdated, "at {now}");
             assert_eq!(record.is_abandoned(now), is_abandoned, "at {now}");
         }
-        assert!(record.is_outdated(keep * 2, Timestamp::from_millis(1)));
+        let changed = FollowerRecord {
+            keep: keep * 2,
+            ..record.clone()
+        };
+        assert!(record.is_outdated(&changed, Timestamp::from_millis(1)));
     }
 }

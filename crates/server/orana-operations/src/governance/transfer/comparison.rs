@@ -12,7 +12,8 @@ use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
 use super::selection::{parse_name, visible_ids};
 use crate::governance::versions::{text_of, unified_diff};
 use crate::inventory::parse_namespace;
-use crate::masking::sees_secrets;
+use crate::limits::wait_for_turn;
+use crate::masking::{mask_content, sees_config_secrets};
 use crate::{OperationResult, Operations};
 
 /// After this time, the rows have no differences.
@@ -54,8 +55,11 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
         }
         let first = Config::read(&snapshot.state, &first)?;
         let second = Config::read(&snapshot.state, &second)?;
-        let [one, other] = [&first, &second].map(|config| config.version().map(|version| &version.content));
-        let Some(state) = state_of(one, other) else {
+        // An account that can write one side could otherwise confirm its guess at a secret on the other.
+        let sees_secrets = [&first, &second].map(|config| sees_config_secrets(caller, &config.id));
+        let compares_secrets = sees_secrets[0] == sees_secrets[1];
+        let compared = |config: &Config| Some(mask_content(&config.version()?.content, compares_secrets));
+        let Some(state) = state_of(compared(&first).as_ref(), compared(&second).as_ref()) else {
             continue;
         };
         let mut diff = None;
@@ -64,7 +68,7 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
             let content = unified_diff(
                 &text_of(first.version()),
                 &text_of(second.version()),
-                sees_secrets(caller),
+                sees_secrets == [true, true],
             );
             diff_bytes += content.len();
             diff = Some(content);
@@ -94,7 +98,7 @@ impl Operations {
         }
         self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
-        let permit = self.transfer_permit().await?;
+        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {

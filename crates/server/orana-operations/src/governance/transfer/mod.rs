@@ -16,7 +16,7 @@ mod selection;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orana_access::Caller;
+use orana_access::{Caller, Role};
 use orana_api::transfers::{
     CloneConfigs, ConflictPolicy, ExportConfigs, ExportedConfigs, ImportConfigs, TransferPlan, TransferStatus,
 };
@@ -25,13 +25,13 @@ use orana_catalog::{ConfigId, Snapshot};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_wire::nacos::archive::MAX_CONFIGS;
-use tokio::sync::OwnedSemaphorePermit;
 
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
 pub use self::preload::ConfigPreload;
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
 use crate::inventory::parse_namespace;
+use crate::limits::wait_for_turn;
 use crate::{OperationError, OperationResult, Operations};
 
 /// A dry run asks all members for the listeners of this many configurations.
@@ -151,7 +151,7 @@ impl Operations {
         caller: &Caller,
         request: ExportConfigs,
     ) -> OperationResult<ExportedConfigs> {
-        let permit = self.transfer_permit().await?;
+        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {
@@ -170,18 +170,19 @@ impl Operations {
         .await
     }
 
-    async fn transfer_permit(&self) -> OperationResult<OwnedSemaphorePermit> {
-        let permit = self.limits.transfers.clone().acquire_owned().await;
-        permit.map_err(OperationError::internal)
-    }
-
     async fn transfer(
         self: &Arc<Self>,
         caller: &Caller,
         order: TransferRequest,
         load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<TransferInput> + Send + 'static,
     ) -> OperationResult<TransferPlan> {
-        let permit = self.transfer_permit().await?;
+        // A dry run may use any binding. A clone would then show the secrets of a namespace in which the caller is only a
+        // viewer as the new content of one in which it is not.
+        let caller = &match caller.role() {
+            Some(role) if order.options.dry_run => caller.acting_as(role.min(Role::Reader)),
+            _ => caller.clone(),
+        };
+        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
         let snapshot = self.catalog.snapshot().await?;
         let planner = caller.clone();
         let terms = order.terms;

@@ -20,7 +20,7 @@ use crate::governance::configs::next_version;
 use crate::governance::planned_change::PlannedWrite;
 use crate::governance::validation;
 use crate::governance::versions::{content_size, text_of, unified_diff};
-use crate::masking::{mask_content, sees_secrets};
+use crate::masking::{mask_content, sees_config_secrets};
 use crate::{OperationError, OperationResult};
 
 /// A transfer whose differences take longer is rejected as too large.
@@ -228,7 +228,7 @@ pub(super) fn plan_transfer(
             if Instant::now() > deadline {
                 return Err(too_large());
             }
-            row.diff = unified_diff(&before, &version.content.display(), sees_secrets(caller));
+            row.diff = unified_diff(&before, &version.content.display(), sees_config_secrets(caller, &id));
         }
         planned.push((row, PlannedWrite::new(&present, Some(version))));
     }

@@ -56,6 +56,9 @@ impl Selection {
         group: Option<&str>,
         names: &[String],
     ) -> OperationResult<Selection> {
+        if !caller.may_use_namespace(namespace) {
+            return Err(caller.reject_foreign(namespace).into());
+        }
         let mut ids = match names {
             [] => visible_ids(snapshot, caller, namespace, group),
             _ if group.is_some() => return Err(OperationError::field("group", "specify either `group` or `configs`")),

@@ -24,7 +24,8 @@ use orana_core::Timestamp;
 use orana_member::wall_time;
 
 use crate::inventory::{describe_health, may_read_details, visible_services};
-use crate::{OperationError, OperationResult, Operations};
+use crate::limits::wait_for_turn;
+use crate::{OperationResult, Operations};
 use labels::LabelSet;
 
 /// The services that a caller may read.
@@ -142,8 +143,7 @@ impl Operations {
         namespace: Option<String>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> OperationResult<PrometheusTargetList> {
-        let permits = self.limits.target_listings.clone();
-        let permit = permits.acquire_owned().await.map_err(OperationError::internal)?;
+        let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
         let snapshot = self.catalog.snapshot().await?;
         let caller = caller.clone();
         self.blocking(move |_| {

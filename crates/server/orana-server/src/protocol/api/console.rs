@@ -56,7 +56,7 @@ async fn serve(
     extensions.insert(caller.clone());
     let context = ConsoleContext {
         api: ApiClient::in_process(backend.api, extensions),
-        is_limited: caller.scopes().is_some(),
+        is_limited: caller.bindings().iter().any(|binding| !binding.scopes.is_empty()),
         is_encrypted: caller.origin().is_encrypted,
         prefix: backend.prefix.0,
         site: backend.operations.site().map(str::to_owned),

@@ -248,7 +248,8 @@ fn writable_path(caller: &Caller, path: PathName) -> Result<Arc<str>, ApiError> 
     } else {
         Role::Client
     };
-    caller.require(role, "write", &path)?;
-    caller.check_path(PUBLIC_NAMESPACE, &path)?;
+    caller
+        .assume(role, "write", &path)?
+        .check_path(PUBLIC_NAMESPACE, &path)?;
     Ok(path)
 }

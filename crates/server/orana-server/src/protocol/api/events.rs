@@ -17,6 +17,7 @@ use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
+use orana_access::Role;
 use orana_state::Zxid;
 use serde::Deserialize;
 use tokio::sync::watch;
@@ -168,7 +169,9 @@ pub(super) async fn watch_revisions(
 }
 
 impl EventStream {
-    async fn new(server: InstanceServer, names: Vec<&str>, query: &EventQuery) -> Result<EventStream, ApiError> {
+    async fn new(mut server: InstanceServer, names: Vec<&str>, query: &EventQuery) -> Result<EventStream, ApiError> {
+        // Unlike the topics of operators on the same route, these carry exact content.
+        server.caller = server.caller.assume(Role::Reader, "subscribe", "/v1/events")?;
         if names.len() > MAX_TOPICS {
             return Err(ApiError::field("topics", format_args!("expected at most {MAX_TOPICS}")));
         }

@@ -156,7 +156,8 @@ pub(super) async fn deregister(
     };
     let directory = ServiceDirectory::new(&key.namespace, &key.directory);
     let requester = if query.force {
-        server.caller.require(Role::Operator, "write", &key.directory)?;
+        let operator = server.caller.assume(Role::Operator, "write", &key.directory)?;
+        operator.check_path(&key.namespace, &key.directory)?;
         Requester::ApiOperator
     } else {
         Requester::Api { lease }

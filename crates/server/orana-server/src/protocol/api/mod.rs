@@ -32,7 +32,7 @@ use axum::extract::State;
 use axum::http::{Method, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use orana_access::Role::{Client, Operator, Viewer};
+use orana_access::Role::{Client, Operator, Reader, Viewer};
 use orana_access::{AccessDenied, Caller, ProtocolKind};
 use orana_api::status::{GetStatus, ServerStatus};
 use orana_member::MemberHandle;
@@ -145,8 +145,8 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     let member = parts.instances.catalog.member().clone();
     let administrators = RouteAccess::AdminOrServerUser(parts.guard.clone());
     let backups = backup::BackupSource::new(member.clone());
-    let export_permits = parts.instances.limits.exports.clone();
-    let mut api = ApiRouter::new(export_permits)
+    let exports = parts.instances.limits.exports.clone();
+    let mut api = ApiRouter::new(exports)
         .add(&parts.status, route(Viewer, status))
         .add_handlers(&backups, administrators.clone(), routes!(backup::get_backup));
     api = cluster::add_routes(api, &member, &administrators);
@@ -155,7 +155,7 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
     api = sites::add_routes(api, &parts.operations, &parts.guard);
     api = api.add_handlers(
         &parts.instances,
-        RouteAccess::ViewerButNoGuest,
+        RouteAccess::RoleButNoGuest(Viewer),
         routes!(operator::audit_stream::follow_audit),
     );
     let api = add_application_routes(api, &parts.instances).finish();
@@ -177,7 +177,7 @@ fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter
         .add_handlers(on, Client, routes!(instances::register))
         .add_handlers(on, Client, routes!(instances::renew))
         .add_handlers(on, Client, routes!(instances::deregister))
-        .add_handlers(on, Viewer, routes!(instance_list::list))
+        .add_handlers(on, Reader, routes!(instance_list::list))
         .add_handlers(on, Viewer, routes!(interfaces::list))
         .add_handlers(on, Viewer, routes!(instances::list_members))
         .add_handlers(
@@ -187,7 +187,7 @@ fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter
         )
         .add_handlers(on, Client, routes!(shared_lease::grant))
         .add_handlers(on, Client, routes!(shared_lease::renew, shared_lease::revoke))
-        .add_handlers(on, Viewer, routes!(documents::get))
+        .add_handlers(on, Reader, routes!(documents::get))
         .add_handlers(on, Client, routes!(documents::put, documents::delete))
         .add_handlers(on, importers(), routes!(imports::copy))
         .add_handlers(

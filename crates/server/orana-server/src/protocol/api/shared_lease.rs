@@ -12,8 +12,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_api::instances::{GrantedLease, INSTANCES_HEADER, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
-use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, Zxid};
+use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason};
 use serde_json::{Map, Value};
+use sha1::{Digest, Sha1};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
 
@@ -75,10 +76,7 @@ impl LeaseToken {
             return Ok(self.id);
         }
         let member = server.member();
-        // The secret cannot be checked. So the id must be a random one, and belong to no other client here.
-        let is_drawn = self.id.0 < Zxid::ORIGIN.0;
-        let is_taken = member.find_lease(self.id).is_some() || self.stored_secret(member).is_some();
-        if member.minorities_may_register() && is_drawn && !is_taken {
+        if member.minorities_may_register() && self.id == LeaseId::drawn(id_source(self.secret.to_be_bytes())) {
             return Ok(self.id);
         }
         Err(unknown_lease())
@@ -99,6 +97,13 @@ impl LeaseToken {
     fn stored_secret(self, member: &MemberHandle) -> Option<[u8; 16]> {
         member.read_instances(|state| state.lease(self.id).map(|lease| lease.secret))
     }
+}
+
+/// In a cluster, the ID of a lease is derived from its secret. A member that does not know the lease yet can therefore
+/// still tell its owner from a client that has only seen its ID. This needs only SHA-1's resistance to preimages.
+fn id_source(secret: [u8; 16]) -> u64 {
+    let hash = Sha1::digest(secret);
+    hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))
 }
 
 fn unknown_lease() -> ApiError {
@@ -242,7 +247,9 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     granted_leases.check_room(server.member(), server.client.ip(), Instant::now())?;
     let secret = rand::random();
     let period_ms = ttl.as_millis() as u32;
-    let grant = server.member().instance_lease_grant(period_ms, secret, rand::random());
+    let grant = server
+        .member()
+        .instance_lease_grant(period_ms, secret, id_source(secret));
     let lease = match server.propose_for_lease(grant).await?? {
         CommandEffect::Granted(id) => LeaseToken {
             id,

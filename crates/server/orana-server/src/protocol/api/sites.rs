@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use orana_access::Role::{Operator, Viewer};
+use orana_access::Role::{Operator, Reader, Viewer};
 use orana_operations::Operations;
 
-use super::routing::RouteAccess::{AdminOrServerUser, RoleEverywhere, ViewerButNoGuest};
+use super::routing::RouteAccess::{AdminOrServerUser, RoleButNoGuest, RoleEverywhere};
 use super::routing::{ApiRouter, route};
 use crate::http::RequestGuard;
 
@@ -15,8 +15,8 @@ pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>, guard: &Reques
         .add(on, route(Viewer, Operations::list_sites))
         .add(on, route(administrators(), Operations::add_site))
         .add(on, route(administrators(), Operations::remove_site))
-        .add(on, route(ViewerButNoGuest, Operations::read_offer))
-        .add(on, route(ViewerButNoGuest, Operations::report_drains))
+        .add(on, route(RoleButNoGuest(Reader), Operations::read_offer))
+        .add(on, route(RoleButNoGuest(Reader), Operations::report_drains))
         .add(on, route(RoleEverywhere(Operator), Operations::forget_follower))
         .add(
             on,

@@ -17,7 +17,7 @@ const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks a call of the registry service before its URL is read.
 pub(super) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> {
-    let role = if is_write(method) { Role::Client } else { Role::Viewer };
+    let role = if is_write(method) { Role::Client } else { Role::Reader };
     caller
         .require(role, method, "RegistryService")
         .map_err(|denial| match caller.account() {
@@ -30,7 +30,7 @@ pub(super) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> 
 
 /// Checks the places that the URL of a call names.
 pub(super) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Result<(), RpcError> {
-    if method == "unsubscribe" || (caller.scopes().is_none() && !caller.is_guest()) {
+    if method == "unsubscribe" || (caller.writes_everywhere() && !caller.is_guest()) {
         return Ok(());
     }
     let checked = if is_write(method) {

@@ -44,7 +44,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     kind: ProtocolKind::Eureka,
     prefix: "/eureka/",
     ignores_final_slash: false,
-    access: |method, _| PathAccess::Role(if is_read(method) { Role::Viewer } else { Role::Client }),
+    access: |method, _| PathAccess::Role(if is_read(method) { Role::Reader } else { Role::Client }),
     only_reads: |method, _| is_read(method),
     priority,
     retries_shed_requests: true,

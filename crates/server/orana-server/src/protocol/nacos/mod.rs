@@ -142,8 +142,11 @@ fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
 fn access(method: &Method, path: &str) -> PathAccess {
     if http::is_public(path) {
         PathAccess::Public
-    } else if only_reads(method, path) {
+    } else if is_read(method) && path.starts_with("/nacos/prometheus") {
+        // Its labels leave out secrets.
         PathAccess::Role(Role::Viewer)
+    } else if only_reads(method, path) {
+        PathAccess::Role(Role::Reader)
     } else if method == Method::POST && NAMESPACE_PATHS.contains(&path) {
         PathAccess::Role(Role::Client)
     } else if path.contains("/console/") || path.contains("/core/") {
@@ -200,8 +203,8 @@ mod tests {
     fn each_path_needs_a_role_unless_it_is_a_login_or_a_probe() {
         for (method, path, expected) in [
             (Method::POST, "/nacos/v1/auth/login", PathAccess::Public),
-            (Method::GET, "/nacos/v1/new", PathAccess::Role(Role::Viewer)),
-            (Method::POST, LONG_POLL, PathAccess::Role(Role::Viewer)),
+            (Method::GET, "/nacos/v1/new", PathAccess::Role(Role::Reader)),
+            (Method::POST, LONG_POLL, PathAccess::Role(Role::Reader)),
             (Method::POST, "/nacos/v1/cs/configs", PathAccess::Role(Role::Client)),
             (
                 Method::DELETE,

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind, Role};
+use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind};
 use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
@@ -38,7 +38,7 @@ pub(super) struct ConnectionPermissions {
 }
 
 fn is_unrestricted(caller: &Caller) -> bool {
-    caller.role() >= Some(Role::Client) && caller.scopes().is_none() && !caller.is_guest()
+    caller.writes_everywhere() && !caller.is_guest()
 }
 
 impl ConnectionPermissions {
@@ -65,7 +65,7 @@ impl ConnectionPermissions {
     }
 
     pub(super) fn has_role(&self) -> bool {
-        self.caller.lock().role().is_some()
+        self.is_unrestricted.load(Acquire) || self.caller.lock().role().is_some()
     }
 
     /// `None` if the client may read and write everywhere.
@@ -185,6 +185,24 @@ impl ClientConnection {
                 .insert(session.lease, caller.clone());
         }
         *self.permissions.caller.lock() = caller;
+        self.renew_session();
+    }
+
+    /// Resuming a session renews it only once the client has logged in. A deleted user could otherwise keep its nodes
+    /// for as long as it reconnects.
+    fn renew_session(&self) {
+        if let Some(session) = self.session.get() {
+            session.deadline.touch(Instant::now());
+        }
+    }
+
+    /// Whether an account that still exists has logged in to this session at this member.
+    fn has_session_of_valid_account(&self) -> bool {
+        let owner = self
+            .session
+            .get()
+            .and_then(|session| self.adapter.session_accounts.lock().get(&session.lease).cloned());
+        owner.is_some_and(|owner| !owner.has_lost_account())
     }
 
     /// A failure closes the connection.
@@ -198,6 +216,10 @@ impl ClientConnection {
             result,
             Err(AccessDenied::TooManyAttempts | AccessDenied::Unavailable(_))
         ) {
+            // The password was not checked, and a guesser at the same address must not end the session.
+            if self.has_session_of_valid_account() {
+                self.renew_session();
+            }
             self.queue.lock().close(CloseState::Now);
             return self.wakeup.notify();
         }

@@ -6,8 +6,9 @@ use std::slice;
 use orana_access::{Caller, resources};
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::growth::MAX_CREATED_DEPTH;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp};
+use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, Permission, State, WriteOp, path};
 
 use super::request_permissions::is_shared;
 
@@ -31,6 +32,30 @@ pub(super) fn creates_protected_node(action: &mut CommandAction) -> bool {
     writes(action).iter().any(
         |write| matches!(write, WriteOp::Create { acl, .. } | WriteOp::CreateWithParents { acl, .. } if !is_open(acl)),
     )
+}
+
+/// Whether the action sets an ACL, or writes to a protected node or below one.
+pub(super) fn depends_on_acls(state: &State, action: &mut CommandAction) -> bool {
+    use Permission::{Create, Delete, Read, Write};
+    let is_protected = |path: &str| {
+        let node = state.node(path);
+        node.is_some_and(|node| !([Read, Write, Create, Delete].into_iter()).all(|wanted| node.permits(wanted, &[])))
+    };
+    // Another connection may have just created it with an ACL. Dubbo's nodes stay open, and are often missing.
+    let may_be_protected =
+        |path: &str| is_protected(path) || (state.node(path).is_none() && !resources::is_registry_node(path));
+    let depends = |write: &WriteOp| match write {
+        WriteOp::SetAcl { .. } => true,
+        WriteOp::Reject(_) => false,
+        // Missing parents are created below the nearest directory that exists.
+        WriteOp::CreateWithParents { path, .. } => {
+            let directories = path.match_indices('/').take(MAX_CREATED_DEPTH + 1);
+            directories.map(|(end, _)| &path[..end.max(1)]).any(is_protected)
+        }
+        WriteOp::Create { path, .. } | WriteOp::Delete { path, .. } => may_be_protected(path::parent(path)),
+        WriteOp::SetData { path, .. } | WriteOp::Check { path, .. } => may_be_protected(path),
+    };
+    creates_protected_node(action) || writes(action).iter().any(depends)
 }
 
 /// A Dubbo client with credentials creates each node with the scheme `auth`, which would lock out the applications
@@ -65,7 +90,7 @@ pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction
     else {
         return None;
     };
-    if is_open(acl) || (!caller.is_guest() && caller.scopes().is_none()) {
+    if is_open(acl) || (!caller.is_guest() && caller.writes_everywhere()) {
         return None;
     }
     match path.split('/').take(3).collect::<Vec<_>>()[..] {

@@ -64,6 +64,8 @@ pub(super) struct ClientConnection {
     pub(super) stats: ConnectionStats,
     /// Set if the queued output of all clients takes too many bytes, and this connection has the most.
     pub(super) is_evicted: AtomicBool,
+    /// Set once the client has sent a write that depends on an ACL. Its later writes may depend on the nodes of that one.
+    pub(super) uses_acls: AtomicBool,
     /// The port to which the client connected.
     pub(super) local_port: u16,
 }
@@ -111,6 +113,7 @@ impl ClientConnection {
             connected_at: orana_member::wall_time(),
             stats: ConnectionStats::default(),
             is_evicted: AtomicBool::new(false),
+            uses_acls: AtomicBool::new(false),
             local_port: route.server.port(),
             adapter,
         });
@@ -260,7 +263,8 @@ impl ClientConnection {
                     deadline,
                     timeout_ms: *timeout_ms,
                 };
-                session::attach(&session, self.weak_self.clone(), Instant::now());
+                session::attach(&session, self.weak_self.clone());
+                session.deadline.touch(Instant::now());
                 queue.push_frame(&session::connect_response(*lease, secret, *timeout_ms, *read_only));
                 self.serve_session(session);
             }

@@ -405,7 +405,9 @@ impl ConnectionTask {
             if !member.may_serve_lease(session.lease, &session.deadline, now) {
                 return Err(CloseReason::Unconfirmed);
             }
-            session.deadline.touch(now);
+            if self.connection.permissions.has_role() {
+                session.deadline.touch(now);
+            }
         }
         if self.partial.is_empty() {
             let used = self.process(fresh, now).map_err(CloseReason::Protocol)?;

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::{Duration, Instant};
 
 use orana_state::acl::limits;
+use orana_state::audit::USER_SCHEME;
 use orana_state::{Command, CommandAction, LeaseId, RejectionReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
@@ -156,7 +157,10 @@ impl ClientConnection {
         let member = &self.adapter.member;
         let lease = resumed.session.lease;
         // This closes the previous connection of the session before the client receives the response.
-        session::attach(&resumed.session, self.weak_self.clone(), resumed.since);
+        session::attach(&resumed.session, self.weak_self.clone());
+        if self.permissions.has_role() {
+            resumed.session.deadline.touch(resumed.since);
+        }
         if (member.has_other_members() && member.has_quorum()) || member.lease_needs_claim(lease) {
             *self.unclaimed.lock() = Some(resumed);
         } else {
@@ -436,8 +440,31 @@ impl ClientConnection {
         if let Some(limit) = limits::reject_oversized_lists(&mut command.action, &command.identities) {
             self.log_client_error(format_args!("write rejected: {limit}"));
         }
+        self.omit_unneeded_digests(&mut command);
         command.action = acls::audited(command.action);
         self.adapter.member.submit(command, bytes, self.clone(), tag);
+    }
+
+    /// A digest identity is an unsalted SHA-1 of `user:password`. For the password of an account, it enters the log only
+    /// if an ACL needs it.
+    fn omit_unneeded_digests(&self, command: &mut Command) {
+        let has_scheme = |scheme: &str| command.identities.iter().any(|identity| *identity.scheme == *scheme);
+        if !has_scheme("digest") || !has_scheme(USER_SCHEME) || self.uses_acls.load(Relaxed) {
+            return;
+        }
+        if self
+            .adapter
+            .member
+            .read(|state| acls::depends_on_acls(state, &mut command.action))
+        {
+            self.uses_acls.store(true, Relaxed);
+            return;
+        }
+        let others = command
+            .identities
+            .iter()
+            .filter(|identity| &*identity.scheme != "digest");
+        command.identities = others.cloned().collect();
     }
 
     /// Keeps a place in the queue for the reply, and returns its tag.

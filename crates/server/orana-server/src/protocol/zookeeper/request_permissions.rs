@@ -27,9 +27,7 @@ pub(super) struct RequestPermissions<'a> {
 
 /// Clients need the directories above their nodes, and the list of members.
 pub(super) fn is_shared(caller: &Caller, path: &str) -> bool {
-    path == CONFIG_PATH
-        || (caller.is_guest() && resources::is_top_directory(path))
-        || caller.scopes().is_some_and(|scopes| scopes.lead_through(path))
+    path == CONFIG_PATH || (caller.is_guest() && resources::is_top_directory(path)) || caller.passes_through(path)
 }
 
 /// Whether the client may learn that the node exists.
@@ -114,7 +112,7 @@ impl RequestPermissions<'_> {
 
     /// A request without a path needs only the role.
     fn read(&self, path: Option<&str>) -> Result<(), AccessDenied> {
-        self.caller.require(Role::Viewer, "read", path.unwrap_or("/"))?;
+        self.caller.require(Role::Reader, "read", path.unwrap_or("/"))?;
         match path {
             Some(path) if !is_shared(self.caller, path) => self.caller.check_reading(PUBLIC_NAMESPACE, path),
             _ => Ok(()),
@@ -175,7 +173,7 @@ impl RequestPermissions<'_> {
     /// A consumer removes its own entry.
     fn delete(&self, path: Option<&str>) -> Result<(), AccessDenied> {
         match path {
-            Some(path) if self.caller.scopes().is_some() && !(self.is_foreign)(path) => {
+            Some(path) if !self.caller.writes_everywhere() && !(self.is_foreign)(path) => {
                 self.caller.require(Role::Client, "write", path)?;
                 self.check_entry(path, 0)
             }

@@ -107,12 +107,11 @@ pub(super) fn find_secret(state: &State, lease: LeaseId, deadline: Option<&Lease
     known.or_else(|| deadline?.unwritten_secret())
 }
 
-/// Makes `holder` the only connection of the session and renews the lease.
-pub(super) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHolder>, now: Instant) {
+/// Makes `holder` the only connection of the session.
+pub(super) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHolder>) {
     session
         .deadline
         .set_period(Duration::from_millis(u64::from(session.timeout_ms)));
-    session.deadline.touch(now);
     session.deadline.attach(holder);
 }
 

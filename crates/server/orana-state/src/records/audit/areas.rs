@@ -1,13 +1,17 @@
 //! The areas of the audit log with their limits. Each kind of entry has its own area, so that a client that can
-//! cause many entries of one kind cannot displace those of another.
+//! cause many entries of one kind cannot displace those of another. Within an area, `eviction.rs` shares the space.
 
 use std::time::Duration;
 
+use orana_core::Timestamp;
+use orana_core::audit::AuditCategory;
+
 use super::decode;
+use super::eviction::{self, Candidate, Excess};
+use crate::id::Zxid;
 use crate::records::area::Area;
 use crate::state::State;
 use crate::tree::node::{NodeOwner, NodeSlot};
-use orana_core::audit::AuditCategory;
 
 /// A directory of entries in the system part. Its own data are the size of its entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,6 +41,8 @@ pub(super) const AREAS: [AuditArea; 7] = [
 ];
 
 const RETENTION: Duration = Duration::from_hours(365 * 24);
+/// An eviction brings a full area down to this part of its limits.
+const KEPT_PERCENT: u64 = 95;
 
 impl AuditArea {
     const fn new(id: Area, max_entries: u32, max_bytes: u64) -> AuditArea {
@@ -103,23 +109,60 @@ impl State {
         let before = self.audit_area_bytes(slot);
         let mut bytes = before;
         while let Some(oldest) = self.tree.node(slot).first_child.some()
-            && (self.tree.node(slot).children > area.max_entries
-                || bytes > area.max_bytes
-                || self
-                    .retention_clock
-                    .has_outlived(self.tree.node(oldest).ctime, RETENTION))
+            && self
+                .retention_clock
+                .has_outlived(self.tree.node(oldest).ctime, RETENTION)
         {
-            if let Some(entry) = self.record_ref(oldest).and_then(decode) {
-                for path in entry.configs.iter().chain(&entry.canaries) {
-                    self.forget_versions(path, entry.zxid);
-                }
-            }
-            bytes = bytes.saturating_sub(self.entry_bytes(oldest));
-            self.forget_system_node(oldest);
+            bytes = bytes.saturating_sub(self.forget_entry(oldest));
+        }
+        for entry in self.entries_to_evict(area, slot, bytes) {
+            bytes = bytes.saturating_sub(self.forget_entry(entry));
         }
         if bytes != before {
             self.set_system_data(slot, &bytes.to_le_bytes(), &mut Vec::new());
         }
+    }
+
+    /// Visits all entries if the area is full, and then frees enough space for many further ones.
+    fn entries_to_evict(&self, area: AuditArea, slot: NodeSlot, bytes: u64) -> Vec<NodeSlot> {
+        let entries = u64::from(self.tree.node(slot).children);
+        let max_entries = u64::from(area.max_entries);
+        if entries <= max_entries && bytes <= area.max_bytes {
+            return Vec::new();
+        }
+        let excess = Excess {
+            entries: entries.saturating_sub(max_entries / 100 * KEPT_PERCENT),
+            bytes: bytes.saturating_sub(area.max_bytes / 100 * KEPT_PERCENT),
+        };
+        let newest = self.tree.node(slot).last_child;
+        let mut slots = Vec::from_iter(self.tree.children(slot).filter(|entry| *entry != newest));
+        slots.sort_by_key(|entry| self.tree.node(*entry).czxid);
+        let describe = |entry: &NodeSlot| {
+            let data = self.tree.node(*entry).data().unwrap_or_default();
+            // The leading fields of an `AuditEntry`.
+            let owner = postcard::from_bytes::<(Zxid, Timestamp, &str, &str)>(data);
+            let (account, namespace) = owner.map_or(("", ""), |(_, _, account, namespace)| (account, namespace));
+            Candidate {
+                account,
+                namespace,
+                bytes: data.len() as u64,
+            }
+        };
+        let candidates = Vec::from_iter(slots.iter().map(describe));
+        let chosen = eviction::choose(&candidates, area.max_bytes / max_entries, excess);
+        chosen.into_iter().map(|position| slots[position]).collect()
+    }
+
+    /// Removes an entry with the versions that it has written, and returns its size in bytes.
+    fn forget_entry(&mut self, slot: NodeSlot) -> u64 {
+        if let Some(entry) = self.record_ref(slot).and_then(decode) {
+            for path in entry.configs.iter().chain(&entry.canaries) {
+                self.forget_versions(path, entry.zxid);
+            }
+        }
+        let bytes = self.entry_bytes(slot);
+        self.forget_system_node(slot);
+        bytes
     }
 }
 
@@ -128,8 +171,8 @@ mod tests {
     use orana_core::audit::{AuditEvent, AuditedAccount, LoginMethod};
 
     use super::*;
-    use crate::records::audit::{AuditNote, AuditedChange};
-    use crate::{AclEntry, Command, CommandAction, NodeLifetime, WriteOp, Zxid};
+    use crate::records::audit::{AuditNote, AuditedChange, USER_SCHEME};
+    use crate::{AclEntry, ClientIdentity, Command, CommandAction, NodeLifetime, RecordWrite, WriteOp};
 
     fn apply(state: &mut State, action: CommandAction) {
         let outcome = state.apply_command(&Command::of_server(action), &mut Vec::new());
@@ -184,7 +227,8 @@ mod tests {
         let (kept, ordinary): (Vec<_>, Vec<_>) =
             state.audit_log().partition(|entry| events.contains(&entry.note.event));
         assert_eq!(kept.len(), events.len());
-        assert_eq!(ordinary.len() as u32, CHANGES.max_entries + REJECTIONS.max_entries);
+        let limit = (CHANGES.max_entries + REJECTIONS.max_entries) as usize;
+        assert!((limit * 9 / 10..=limit).contains(&ordinary.len()));
     }
 
     #[test]
@@ -204,6 +248,40 @@ mod tests {
         let bytes: usize = state.records(CLIENT_WRITES.id, &[]).map(|entry| entry.data.len()).sum();
         assert!((CLIENT_WRITES.max_bytes / 2..=CLIENT_WRITES.max_bytes).contains(&(bytes as u64)));
         assert!(state.audit_log().all(|entry| entry.note.event.subject().len() < 1100));
+    }
+
+    #[test]
+    fn a_flood_of_one_account_keeps_the_entries_and_versions_of_another() {
+        let mut state = State::new();
+        let mut publish = |user: &str, namespace: &str, data_id: &str, content: u8| {
+            let write = RecordWrite::new(Area::Configs, &[namespace, "g", data_id], Some(vec![content]));
+            let change = AuditedChange {
+                records: vec![write],
+                ..AuditedChange::default()
+            };
+            let identity = |(scheme, id): (&str, &str)| ClientIdentity {
+                scheme: scheme.into(),
+                id: id.into(),
+            };
+            let command = Command {
+                identities: [("nacos", "10.0.0.1"), (USER_SCHEME, user)].map(identity).into(),
+                ..Command::of_server(CommandAction::Audited(change.into()))
+            };
+            state.apply_command(&command, &mut Vec::new()).result.unwrap();
+        };
+        (1..=5).for_each(|content| publish("ann", "prod", "app", content));
+        let long_name = "x".repeat(1 << 20);
+        (1..=50).for_each(|content| publish("eve", "dev", &long_name, content));
+
+        let count = |user: &str| state.audit_log().filter(|entry| entry.user == user).count();
+        assert_eq!(count("ann"), 5);
+        assert!(count("eve") < 50);
+        assert_eq!(
+            state
+                .versions(&format!("{}prod/g/app", Area::Configs.path_prefix()))
+                .count(),
+            5
+        );
     }
 
     #[test]

@@ -11,10 +11,9 @@ use axum::extract::{Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use orana_access::Caller;
+use orana_access::{Caller, StreamPermit};
 use orana_operations::Operations;
 use serde::Deserialize;
-use tokio::sync::OwnedSemaphorePermit;
 
 use crate::http::ApiError;
 use crate::protocol::api::InstanceApi;
@@ -35,7 +34,7 @@ struct AuditStream {
     operations: Arc<Operations>,
     caller: Caller,
     after: i64,
-    _permit: OwnedSemaphorePermit,
+    _permit: StreamPermit,
 }
 
 impl AuditStream {
@@ -87,10 +86,8 @@ pub(in crate::protocol::api) async fn follow_audit(
     query: Result<Query<AuditStreamQuery>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let permits = api.limits.audit_streams.clone();
-    let permit = permits
-        .try_acquire_owned()
-        .map_err(|_| ApiError::unavailable("too many streams of the audit log are open"))?;
+    let permit = api.limits.audit_streams.try_acquire(&caller);
+    let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams of the audit log are open"))?;
     let entries = AuditStream {
         after: query.after.unwrap_or_else(|| api.operations.revision()),
         operations: api.operations.clone(),

@@ -8,14 +8,13 @@ use std::time::{Duration, Instant};
 use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
 use futures_util::{StreamExt, stream};
-use orana_access::Caller;
+use orana_access::{Caller, StreamPermit};
 use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
 use orana_operations::{ChangeFilter, OperationResult, Operations};
 use serde::Serialize;
-use tokio::sync::OwnedSemaphorePermit;
 
 use crate::http::ApiError;
 use crate::protocol::api::InstanceApi;
@@ -79,7 +78,7 @@ struct TopicStream {
     /// [`Operations::provisional_generation`] at that time.
     generation: Option<u64>,
     refreshed_at: Instant,
-    _permit: OwnedSemaphorePermit,
+    _permit: StreamPermit,
 }
 
 impl Topic {
@@ -257,10 +256,8 @@ pub(in crate::protocol::api) fn subscribe(
             "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT`";
         return Err(ApiError::field("topics", expected));
     };
-    let permits = api.limits.topic_streams.clone();
-    let permit = permits
-        .try_acquire_owned()
-        .map_err(|_| ApiError::unavailable("too many streams are open"))?;
+    let permit = api.limits.topic_streams.try_acquire(&caller);
+    let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams are open"))?;
     // A greater id is older than a backup that was restored.
     let first = if last_id > Some(api.operations.revision()) {
         Event::default().event("reset").data("{}")

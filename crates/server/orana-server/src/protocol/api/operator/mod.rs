@@ -14,7 +14,7 @@ use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::BoxFuture;
 use orana_operations::Operations;
 
-use super::routing::RouteAccess::{Public, RoleOrDrainer, ViewerButNoGuest};
+use super::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
 use super::routing::{ApiRouter, RequestScope, ResponseHead, RouteContext, route};
 use crate::http::ApiError;
 
@@ -99,7 +99,7 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
 }
 
 fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
-    let get = route(ViewerButNoGuest, Operations::get_config).head(|config| ResponseHead {
+    let get = route(RoleButNoGuest(Viewer), Operations::get_config).head(|config| ResponseHead {
         etag: Some(config.etag.clone()),
         ..ResponseHead::default()
     });
@@ -114,24 +114,24 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_configs).rows(|list| list.configs),
+            route(RoleButNoGuest(Viewer), Operations::list_configs).rows(|list| list.configs),
         )
         .add(on, get)
         .add(on, put)
         .add(on, route(Operator, Operations::delete_config))
         .add(on, route(Operator, Operations::delete_configs))
         .add(on, route(Operator, Operations::restore_version))
-        .add(on, route(ViewerButNoGuest, Operations::list_listeners))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::list_listeners))
         .add(on, route(Operator, Operations::start_canary_release))
         .add(on, route(Operator, Operations::end_canary_release))
         .add(on, route(Operator, Operations::promote_canary_release))
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_versions).rows(|list| list.versions),
+            route(RoleButNoGuest(Viewer), Operations::list_versions).rows(|list| list.versions),
         )
-        .add(on, route(ViewerButNoGuest, Operations::get_version))
-        .add(on, route(ViewerButNoGuest, Operations::diff_versions))
-        .add(on, route(ViewerButNoGuest, Operations::get_draft))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::get_version))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::diff_versions))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::get_draft))
         .add(on, route(Operator, Operations::put_draft))
         .add(on, route(Operator, Operations::delete_draft))
 }
@@ -140,16 +140,16 @@ fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     router
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_changes).rows(|list| list.changes),
+            route(RoleButNoGuest(Viewer), Operations::list_changes).rows(|list| list.changes),
         )
         .add(on, route(Operator, Operations::apply_rule_template).creates())
         .add(on, route(Operator, Operations::switch_rule))
-        .add(on, route(ViewerButNoGuest, Operations::get_change))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::get_change))
         .add(on, route(Operator, Operations::undo_change))
         .add(on, route(Operator, Operations::call_method))
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_audit).rows(|list| list.entries),
+            route(RoleButNoGuest(Viewer), Operations::list_audit).rows(|list| list.entries),
         )
 }
 
@@ -162,18 +162,18 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::metric_history))
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_clients).rows(|list| list.clients),
+            route(RoleButNoGuest(Viewer), Operations::list_clients).rows(|list| list.clients),
         )
         .add(
             on,
-            route(ViewerButNoGuest, Operations::get_client).rows(|list| list.uses),
+            route(RoleButNoGuest(Viewer), Operations::get_client).rows(|list| list.uses),
         )
         .add(
             on,
-            route(ViewerButNoGuest, Operations::list_nodes).rows(|list| list.nodes),
+            route(RoleButNoGuest(Viewer), Operations::list_nodes).rows(|list| list.nodes),
         )
-        .add(on, route(ViewerButNoGuest, Operations::get_node))
-        .add(on, route(ViewerButNoGuest, Operations::self_check))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::get_node))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::self_check))
 }
 
 fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
@@ -183,9 +183,16 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Admin, Operations::add_user).creates())
         .add(on, route(Admin, Operations::change_user))
         .add(on, route(Admin, Operations::remove_user))
-        .add(on, route(Admin, Operations::list_tokens).rows(|list| list.tokens))
-        .add(on, route(Admin, Operations::add_token).creates())
-        .add(on, route(Admin, Operations::remove_token))
+        .add(
+            on,
+            route(Admin, Operations::list_service_accounts).rows(|list| list.service_accounts),
+        )
+        .add(on, route(Admin, Operations::add_service_account).creates())
+        .add(on, route(Admin, Operations::change_service_account))
+        .add(on, route(Admin, Operations::remove_service_account))
+        .add(on, route(Admin, Operations::rotate_token).creates())
+        .add(on, route(Admin, Operations::revoke_token))
+        .add(on, route(RoleOrDrainer(Viewer), Operations::check_permission))
         .add(
             on,
             route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.session_token))),

@@ -6,7 +6,7 @@ use orana_access::Role::{Operator, Viewer};
 use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_operations::Operations;
 
-use crate::protocol::api::routing::RouteAccess::{RoleEverywhere, ViewerButNoGuest};
+use crate::protocol::api::routing::RouteAccess::{RoleButNoGuest, RoleEverywhere};
 use crate::protocol::api::routing::{ApiRouter, route};
 
 pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
@@ -20,5 +20,5 @@ pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, import)
         .add(on, route(Operator, Operations::export_configs))
         .add(on, route(Operator, Operations::clone_configs))
-        .add(on, route(ViewerButNoGuest, Operations::compare_namespaces))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::compare_namespaces))
 }

@@ -11,12 +11,11 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
-use orana_access::{Caller, Role};
+use orana_access::{Caller, FairQueue, Role};
 use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::{ExportFormat, PathValues, RequestInput};
 use orana_core::BoxFuture;
 use orana_member::panic_policy::spawn_blocking;
-use tokio::sync::Semaphore;
 
 use super::document::TypeSchema;
 use super::fields::{FieldTable, SentFields};
@@ -106,8 +105,8 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn into_methods(self, export_permits: Arc<Semaphore>) -> MethodRouter {
-        // Only the fields tell whether a request is a dry run, so `read_input` checks the full role.
+    pub(super) fn into_methods(self, exports: Arc<FairQueue>) -> MethodRouter {
+        // Only the fields tell whether a request is a dry run, so `handle` checks the full role.
         let least_access = if self.spec.fields.has("dry_run") {
             Role::Viewer.into()
         } else {
@@ -117,7 +116,7 @@ impl Route {
         let route = Arc::new(self);
         least_access.protect(on(filter, move |request: Request| async move {
             let (mut head, body) = request.into_parts();
-            let result = route.handle(&mut head, body, export_permits).await;
+            let result = route.handle(&mut head, body, exports).await;
             let mut response = result.unwrap_or_else(|error| error.at(head.uri.path()).into_response());
             let headers = response.headers_mut();
             headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -126,9 +125,12 @@ impl Route {
         }))
     }
 
-    async fn handle(&self, head: &mut Parts, body: Body, export_permits: Arc<Semaphore>) -> Result<Response, ApiError> {
-        let caller = caller_of(head)?.clone();
+    async fn handle(&self, head: &mut Parts, body: Body, exports: Arc<FairQueue>) -> Result<Response, ApiError> {
+        let mut caller = caller_of(head)?.clone();
         let input = self.spec.read_input(&caller, head, body).await?;
+        if self.spec.fields.has("dry_run") && !input.fields.asks_for_dry_run() {
+            caller = self.spec.access.check(head)?;
+        }
         let mut scope = RequestScope::of_fields(&input.fields);
         scope.add_path(head.uri.path(), &input.path);
         let call = self.operation.decode(&caller, input)?;
@@ -137,7 +139,8 @@ impl Route {
         self.operation.context().admit(&caller, &scope, is_change).await?;
 
         if call.is_export {
-            let permit = export_permits.acquire_owned().await.map_err(ApiError::internal)?;
+            let permit = exports.acquire(caller.name().to_owned()).await;
+            let permit = permit.map_err(ApiError::internal)?;
             let output = call.output.await?;
             let file = spawn_blocking(move || {
                 let _permit = permit;
@@ -165,9 +168,6 @@ impl RouteSpec {
         let mut fields = self
             .fields
             .read(&head.headers, json, head.uri.query().unwrap_or_default())?;
-        if self.fields.has("dry_run") && !fields.asks_for_dry_run() {
-            self.access.check(head)?;
-        }
         let mut rule_namespace = None;
         if rule_path::is_short_form(self.paths, head.uri.path()) {
             rule_namespace = fields.take_text(rule_path::NAMESPACE);

@@ -22,9 +22,8 @@ use axum::middleware::{self, Next};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, any, get};
 use axum::{Json, Router};
-use orana_access::{AccessDenied, Caller, Role};
+use orana_access::{AccessDenied, Caller, FairQueue, Role};
 use orana_api::Endpoint;
-use tokio::sync::Semaphore;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
 use self::dispatch::Route;
@@ -46,8 +45,8 @@ pub(super) enum RouteAccess {
     RoleEverywhere(Role),
     /// Those with at least this role, and drainers. The operation checks the patterns.
     RoleOrDrainer(Role),
-    /// Viewers, but no guests, because the route shows configurations or what other clients have done.
-    ViewerButNoGuest,
+    /// Those with at least this role, but no guests, because the route shows configurations or what other clients have done.
+    RoleButNoGuest(Role),
     /// Administrators. Until there is one, also processes of the server's own user on its host.
     AdminOrServerUser(RequestGuard),
 }
@@ -55,7 +54,7 @@ pub(super) enum RouteAccess {
 /// The routes so far, with their description.
 pub(super) struct ApiRouter {
     router: OpenApiRouter,
-    export_permits: Arc<Semaphore>,
+    exports: Arc<FairQueue>,
 }
 
 impl From<Role> for RouteAccess {
@@ -69,36 +68,38 @@ impl RouteAccess {
     fn role(&self) -> Option<Role> {
         match self {
             RouteAccess::Public => None,
-            RouteAccess::Role(role) | RouteAccess::RoleEverywhere(role) | RouteAccess::RoleOrDrainer(role) => {
-                Some(*role)
-            }
-            RouteAccess::ViewerButNoGuest => Some(Role::Viewer),
+            RouteAccess::Role(role)
+            | RouteAccess::RoleEverywhere(role)
+            | RouteAccess::RoleOrDrainer(role)
+            | RouteAccess::RoleButNoGuest(role) => Some(*role),
             RouteAccess::AdminOrServerUser(_) => Some(Role::Admin),
         }
     }
 
-    fn check(&self, head: &Parts) -> Result<(), ApiError> {
+    /// Returns the caller in the role that the route needs.
+    fn check(&self, head: &Parts) -> Result<Caller, ApiError> {
         let caller = caller_of(head)?;
-        let require = |role| caller.require(role, head.method.as_str(), head.uri.path());
-        match self {
-            RouteAccess::Public => {}
-            RouteAccess::RoleOrDrainer(_) if caller.role() == Some(Role::Drainer) => {}
-            RouteAccess::Role(role) | RouteAccess::RoleOrDrainer(role) => require(*role)?,
+        let assume = |role| caller.assume(role, head.method.as_str(), head.uri.path());
+        Ok(match self {
+            RouteAccess::Public => caller.clone(),
+            RouteAccess::RoleOrDrainer(_) if caller.role() == Some(Role::Drainer) => assume(Role::Drainer)?,
+            RouteAccess::Role(role) | RouteAccess::RoleOrDrainer(role) => assume(*role)?,
             RouteAccess::RoleEverywhere(role) => {
-                require(*role)?;
+                let caller = assume(*role)?;
                 caller.check_path("*", "/")?;
+                caller
             }
-            RouteAccess::ViewerButNoGuest => {
-                require(Role::Viewer)?;
+            RouteAccess::RoleButNoGuest(role) => {
                 if caller.is_guest() {
-                    let denial = AccessDenied::Anonymous(Role::Viewer);
+                    let denial = AccessDenied::Anonymous(*role);
                     return Err(caller.reject(head.method.as_str(), head.uri.path(), denial).into());
                 }
+                assume(*role)?
             }
             RouteAccess::AdminOrServerUser(guard) => {
-                require(Role::Viewer)?;
+                assume(Role::Viewer)?;
                 if caller.account().is_some() || !caller.precedes_setup() {
-                    require(Role::Admin)?;
+                    assume(Role::Admin)?;
                 } else {
                     guard.check_server_user(head)?;
                 }
@@ -107,19 +108,22 @@ impl RouteAccess {
                     let detail = "this request needs the header `Content-Type: application/json`";
                     return Err(ApiError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
                 }
+                caller.acting_as(Role::Admin)
             }
-        }
-        Ok(())
+        })
     }
 
     /// Checks each request before its body is read.
     fn protect(self, methods: MethodRouter) -> MethodRouter {
         methods.route_layer(middleware::from_fn(move |request: Request, next: Next| {
-            let (head, body) = request.into_parts();
+            let (mut head, body) = request.into_parts();
             let checked = self.check(&head);
             async move {
                 match checked {
-                    Ok(()) => next.run(Request::from_parts(head, body)).await,
+                    Ok(caller) => {
+                        head.extensions.insert(caller);
+                        next.run(Request::from_parts(head, body)).await
+                    }
                     Err(rejection) => rejection.at(head.uri.path()).into_response(),
                 }
             }
@@ -138,10 +142,10 @@ fn reject_unknown(head: &Parts, error: ApiError) -> ApiError {
 }
 
 impl ApiRouter {
-    pub(super) fn new(export_permits: Arc<Semaphore>) -> ApiRouter {
+    pub(super) fn new(exports: Arc<FairQueue>) -> ApiRouter {
         ApiRouter {
             router: OpenApiRouter::with_openapi(document::frame()),
-            export_permits,
+            exports,
         }
     }
 
@@ -154,7 +158,7 @@ impl ApiRouter {
         let spec = &route.spec;
         let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
         let role = spec.access.role();
-        let methods = route.into_methods(self.export_permits.clone());
+        let methods = route.into_methods(self.exports.clone());
         for (schemas, mut paths) in descriptions {
             document::complete(&mut paths, role);
             self.router = self.router.routes((schemas, paths, methods.clone()));

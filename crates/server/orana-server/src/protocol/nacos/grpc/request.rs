@@ -215,7 +215,7 @@ async fn admit(
         }
     };
     if only_reads(request) {
-        caller.require(Role::Viewer, "read", "gRPC")?;
+        caller.require(Role::Reader, "read", "gRPC")?;
     } else {
         caller.require(Role::Client, "write", "gRPC")?;
     }

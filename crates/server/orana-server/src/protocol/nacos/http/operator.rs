@@ -71,7 +71,7 @@ pub(super) async fn responsible_server(request: NamingRequest) -> HandlerResult 
 
 /// `GET /v1/ns/health/server`. It counts the services that the client may see, which are none without a role.
 pub(super) async fn naming_health(request: NamingRequest) -> HandlerResult {
-    let count = if request.caller.role() >= Some(Role::Viewer) {
+    let count = if request.caller.role() >= Some(Role::Reader) {
         request.naming().visible_services(&request.caller, "").await?.len()
     } else {
         0
@@ -152,7 +152,9 @@ pub(super) async fn login(request: NamingRequest) -> Response {
         Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
     };
     let token = session_token.unwrap_or_else(|| TOKEN.to_owned());
-    let is_admin = caller.account().is_none_or(|account| account.role == Role::Admin);
+    let is_admin = caller
+        .account()
+        .is_none_or(|account| account.role() == Some(Role::Admin));
     let body = json!({"accessToken": token, "tokenTtl": TOKEN_TTL, "globalAdmin": is_admin, "username": name});
     ([(header::AUTHORIZATION, format!("Bearer {token}"))], axum::Json(body)).into_response()
 }

@@ -69,7 +69,7 @@ pub(crate) fn admitted_caller(adapter: &NacosAdapter, request: &Request) -> Resu
         return Err(server_down(&removal));
     }
     let caller = request.extensions().get().cloned();
-    caller.ok_or_else(|| (StatusCode::FORBIDDEN, AccessDenied::Anonymous(Role::Viewer).to_string()))
+    caller.ok_or_else(|| (StatusCode::FORBIDDEN, AccessDenied::Anonymous(Role::Reader).to_string()))
 }
 
 pub(crate) fn server_down(reason: &str) -> (StatusCode, String) {

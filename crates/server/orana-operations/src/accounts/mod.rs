@@ -1,15 +1,17 @@
-//! Users, tokens, the first administrator, and sessions.
+//! Users, the first administrator, and sessions.
 
-use std::ops::RangeInclusive;
+mod bindings;
+mod permissions;
+mod service_accounts;
+
 use std::sync::Arc;
 
 use orana_access::{
-    AccessDenied, AccessScopes, Account, AccountKind, Caller, Credentials, Role, SessionKey, SessionToken, SetupSecret,
+    AccessDenied, Account, AccountKind, Caller, Credentials, Role, RoleBinding, SessionKey, SessionToken, SetupSecret,
 };
-use orana_api::TextList;
 use orana_api::accounts::{
-    self as api, AddToken, AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListTokens, ListUsers,
-    LogIn, LogOut, Login, NewToken, RemoveToken, RemoveUser, Session, SetUp, Token, TokenList, User, UserList,
+    AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListUsers, LogIn, LogOut, Login, RemoveUser,
+    Session, SetUp, User, UserList,
 };
 use orana_api::message;
 use orana_core::audit::{AuditEvent, AuditedAccount};
@@ -17,54 +19,26 @@ use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
 
+use self::bindings::{BindingChange, describe_bindings, describe_role};
 use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
-const PASSWORD_BYTES: RangeInclusive<usize> = 8..=1024;
+const MIN_PASSWORD_BYTES: usize = 8;
+const MAX_PASSWORD_BYTES: usize = 1024;
 const MAX_NAME_BYTES: usize = 64;
 const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
-    membership changes need a user or a token, also on the server host: `orana token create NAME --role \
+    membership changes need a user or a token, also on the server host: `orana service-account create NAME --role \
     operator` (`admin` for backups and members) makes one for ORANA_TOKEN. Probes, `/metrics`, applications and `orana \
     user reset` work as before.";
-
-fn role_of(role: api::Role) -> Role {
-    match role {
-        api::Role::Drainer => Role::Drainer,
-        api::Role::Viewer => Role::Viewer,
-        api::Role::Client => Role::Client,
-        api::Role::Operator => Role::Operator,
-        api::Role::Admin => Role::Admin,
-    }
-}
-
-fn describe_role(role: Role) -> api::Role {
-    match role {
-        Role::Drainer => api::Role::Drainer,
-        Role::Viewer => api::Role::Viewer,
-        Role::Client => api::Role::Client,
-        Role::Operator => api::Role::Operator,
-        Role::Admin => api::Role::Admin,
-    }
-}
 
 fn describe_user(account: &Account) -> User {
     User {
         name: account.name.clone(),
-        role: describe_role(account.role),
-        scopes: account.scopes.texts().to_vec(),
+        bindings: describe_bindings(&account.bindings),
+        short_password: account.has_short_password,
         digest_md5: account.has_digest_md5(),
         by_certificate: account.by_certificate,
-    }
-}
-
-fn describe_token(account: &Account) -> Token {
-    Token {
-        name: account.name.clone(),
-        role: describe_role(account.role),
-        scopes: account.scopes.texts().to_vec(),
-        expires_at: account.expires_at,
-        used_at: account.used_at,
     }
 }
 
@@ -87,39 +61,23 @@ fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
     Ok(Account::new(kind, name))
 }
 
-/// Absent values stay as they are.
-fn set_permissions(account: &mut Account, role: Option<api::Role>, scopes: Option<TextList>) -> OperationResult<()> {
-    if let Some(role) = role {
-        account.role = role_of(role);
-    }
-    if let Some(TextList(scopes)) = scopes {
-        account.scopes = AccessScopes::parse(&scopes).map_err(|error| OperationError::field("scopes", error))?;
-    }
-    if account.role == Role::Admin && !account.scopes.is_empty() {
-        let reason = message!(
-            AdministratorWithScopes,
-            "an administrator can change its own scopes; use the role `operator`"
-        );
-        return Err(OperationError::invalid("scopes", reason));
-    }
-    if account.role == Role::Drainer && account.kind == AccountKind::User {
-        let reason = message!(DrainerIsToken, "only a token can have the role `drainer`");
-        return Err(OperationError::invalid("role", reason));
-    }
-    if account.role == Role::Drainer && account.scopes.is_empty() {
-        let reason = message!(
-            DrainerWithoutScopes,
-            "the role `drainer` needs the name of its application as a scope, or `*` for all"
-        );
-        return Err(OperationError::invalid("scopes", reason));
+/// An application may keep a short password from the registry that Orana replaces. A person may not.
+fn check_password_strength(user: &Account) -> OperationResult<()> {
+    if user.has_short_password && !matches!(user.role(), Some(Role::Reader | Role::Client)) {
+        return Err(invalid_password());
     }
     Ok(())
 }
 
+fn invalid_password() -> OperationError {
+    OperationError::invalid("password", message!(InvalidPassword, "expected 8 to 1024 bytes"))
+}
+
 fn audited(account: &Account) -> AuditedAccount {
+    let bindings = describe_bindings(&account.bindings);
     AuditedAccount {
         name: account.name.clone(),
-        role: account.role.name().to_owned(),
+        role: Vec::from_iter(bindings.iter().map(ToString::to_string)).join(" "),
     }
 }
 
@@ -137,14 +95,14 @@ impl Operations {
     /// Creates a user.
     pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> OperationResult<User> {
         let mut user = new_account(AccountKind::User, &request.name)?;
-        set_permissions(&mut user, request.role, request.scopes)?;
+        BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut user)?;
         user.by_certificate = request.by_certificate.unwrap_or_default();
         if user.by_certificate && request.password.is_empty() && request.digest_md5 != Some(true) {
-            user.lock_password().map_err(OperationError::internal)?;
+            user.lock_password(wall_time()).map_err(OperationError::internal)?;
         } else {
             (user, _) = self.set_password(user, request.password, request.digest_md5).await?;
         }
-        self.store_account(caller, AuditEvent::UserAdded, request.reason, &user, user.save())
+        self.store_account(caller, AuditEvent::UserAdded, request.reason, &user, vec![user.save()])
             .await?;
         Ok(describe_user(&user))
     }
@@ -152,7 +110,7 @@ impl Operations {
     /// Changes a user.
     pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
         let mut user = self.stored_account(AccountKind::User, &request.name)?;
-        set_permissions(&mut user, request.role, request.scopes)?;
+        BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut user)?;
         user.by_certificate = request.by_certificate.unwrap_or(user.by_certificate);
         if let Some(password) = request.password {
             (user, _) = self.set_password(user, password, request.digest_md5).await?;
@@ -162,8 +120,15 @@ impl Operations {
                 message!(DigestNeedsPassword, "a change needs the password"),
             ));
         }
-        self.store_account(caller, AuditEvent::UserUpdated, request.reason, &user, user.save())
-            .await?;
+        check_password_strength(&user)?;
+        self.store_account(
+            caller,
+            AuditEvent::UserUpdated,
+            request.reason,
+            &user,
+            vec![user.save()],
+        )
+        .await?;
         Ok(describe_user(&user))
     }
 
@@ -186,7 +151,7 @@ impl Operations {
         let user = proved.account().filter(|account| account.kind == AccountKind::User);
         let user = user.ok_or_else(wrong)?.clone();
         let (user, key) = self.set_password(user, request.password, None).await?;
-        self.store_account(caller, AuditEvent::PasswordChanged, None, &user, user.save())
+        self.store_account(caller, AuditEvent::PasswordChanged, None, &user, vec![user.save()])
             .await?;
         Ok(new_login(&user, key.issue(&user, wall_time())))
     }
@@ -194,46 +159,10 @@ impl Operations {
     /// Removes a user.
     pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> OperationResult<User> {
         let user = self.stored_account(AccountKind::User, &request.name)?;
-        self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, user.remove())
+        let removals = self.member.read(|state| user.remove(state));
+        self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, removals)
             .await?;
         Ok(describe_user(&user))
-    }
-
-    /// Lists the tokens.
-    pub async fn list_tokens(self: &Arc<Self>, _: &Caller, request: ListTokens) -> OperationResult<TokenList> {
-        let tokens = self.find_accounts(AccountKind::Token, request.q.as_deref());
-        let selected = self.pages(&request).describing(&tokens, describe_token)?;
-        Ok(TokenList {
-            page: selected.page,
-            tokens: selected.rows,
-        })
-    }
-
-    /// Creates a token. Only this answer has its text.
-    pub async fn add_token(self: &Arc<Self>, caller: &Caller, request: AddToken) -> OperationResult<NewToken> {
-        let mut account = new_account(AccountKind::Token, &request.name)?;
-        set_permissions(&mut account, request.role, request.scopes)?;
-        account.expires_at = request.duration.map(|lifetime| wall_time() + lifetime.0);
-        let token = account.draw_token().map_err(OperationError::internal)?;
-        self.store_account(caller, AuditEvent::TokenAdded, request.reason, &account, account.save())
-            .await?;
-        Ok(NewToken {
-            account: describe_token(&account),
-            token,
-        })
-    }
-
-    /// Revokes a token.
-    pub async fn remove_token(self: &Arc<Self>, caller: &Caller, request: RemoveToken) -> OperationResult<Token> {
-        let token = self.stored_account(AccountKind::Token, &request.name)?;
-        // Each use can change the record.
-        let removal = RecordWrite {
-            expected: None,
-            ..token.remove()
-        };
-        self.store_account(caller, AuditEvent::TokenRemoved, request.reason, &token, removal)
-            .await?;
-        Ok(describe_token(&token))
     }
 
     /// Creates an administrator with the setup secret, and logs in.
@@ -255,13 +184,12 @@ impl Operations {
         }
         let stored = self.stored_account(AccountKind::User, &request.name);
         let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
-        user.role = Role::Admin;
-        user.scopes = AccessScopes::default();
+        user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, key) = self.set_password(user, request.password, None).await?;
         self.member.check_writable()?;
         // Of two requests with the same secret, only one can remove the file.
         std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
-        self.store_account(caller, AuditEvent::SetupCompleted, None, &user, user.save())
+        self.store_account(caller, AuditEvent::SetupCompleted, None, &user, vec![user.save()])
             .await?;
         tracing::info!(administrator = user.name, "setup is complete. {SETUP_NOTICE}");
         Ok(Login {
@@ -277,10 +205,7 @@ impl Operations {
         Ok(Session {
             name: caller.account().map(|account| account.name.clone()),
             role: caller.role().map(describe_role),
-            scopes: caller
-                .scopes()
-                .map(|scopes| scopes.texts().to_vec())
-                .unwrap_or_default(),
+            bindings: describe_bindings(caller.bindings()),
             needs_setup: self.access.needs_setup(),
             development_mode: self.access.is_development(),
             read_only: rejection.map(|reason| reason.to_string()),
@@ -304,9 +229,15 @@ impl Operations {
 
     /// Ends a session on all members.
     pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<ClosedSession> {
-        if let Some((session_token, _)) = self.verify_session_token(caller, request.session_token.as_deref()) {
-            let command = caller.command(CommandAction::WriteRecord(session_token.end()));
-            self.member.propose(command).await?.result?;
+        // Each round is lost only to another logout of the same account.
+        while let Some((session_token, account)) = self.verify_session_token(caller, request.session_token.as_deref()) {
+            let write = self.member.read(|state| session_token.end(&account, state))?;
+            let command = caller.command(CommandAction::WriteRecord(write));
+            match self.member.propose(command).await?.result {
+                Ok(_) => break,
+                Err(RejectionReason::BadVersion) => {}
+                Err(rejection) => return Err(rejection.into()),
+            }
         }
         Ok(ClosedSession::default())
     }
@@ -319,7 +250,7 @@ impl Operations {
     /// cannot write.
     pub async fn create_first_administrator(&self, name: &str, password: String) -> OperationResult<()> {
         let mut user = new_account(AccountKind::User, name)?;
-        user.role = Role::Admin;
+        user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, _) = self.set_password(user, password, None).await?;
         let change = AuditedChange {
             note: Some(AuditNote::new(AuditEvent::SetupCompleted(audited(&user)), None)),
@@ -384,16 +315,15 @@ impl Operations {
 
     async fn set_password(
         &self,
-        user: Account,
+        mut user: Account,
         password: String,
         digest_md5: Option<bool>,
     ) -> OperationResult<(Account, SessionKey)> {
-        if !PASSWORD_BYTES.contains(&password.len()) {
-            return Err(OperationError::invalid(
-                "password",
-                message!(InvalidPassword, "expected 8 to 1024 bytes"),
-            ));
+        if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
+            return Err(invalid_password());
         }
+        user.has_short_password = password.len() < MIN_PASSWORD_BYTES;
+        check_password_strength(&user)?;
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
         let changed = self.access.set_password(user, password, digest_md5).await;
         changed.map_err(OperationError::internal)
@@ -406,12 +336,13 @@ impl Operations {
         event: fn(AuditedAccount) -> AuditEvent,
         reason: Option<String>,
         account: &Account,
-        write: RecordWrite,
+        writes: Vec<RecordWrite>,
     ) -> OperationResult<()> {
         self.check_accounts_enabled()?;
         let name = &account.name;
-        let stays_administrator = account.role == Role::Admin && write.data.is_some();
-        let administrators = self.access.users().into_iter().filter(|user| user.role == Role::Admin);
+        let is_administrator = |account: &Account| account.role() == Some(Role::Admin);
+        let stays_administrator = is_administrator(account) && writes.iter().any(|write| write.data.is_some());
+        let administrators = self.access.users().into_iter().filter(is_administrator);
         let is_last = account.kind == AccountKind::User && administrators.map(|user| user.name).eq([name.as_str()]);
         if is_last && !stays_administrator {
             return Err(OperationError::conflict(message!(
@@ -421,7 +352,7 @@ impl Operations {
             )));
         }
         let note = AuditNote::new(event(audited(account)), reason.as_deref());
-        match self.commit(caller, note, record_change([write])).await? {
+        match self.commit(caller, note, record_change(writes)).await? {
             Ok(_) => Ok(()),
             Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(
                 AccountExists,

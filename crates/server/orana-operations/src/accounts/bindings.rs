@@ -1,0 +1,137 @@
+//! Converts role bindings between the API and the stored account.
+
+use orana_access::{AccessScopes, Account, AccountKind, InvalidBindings, Role, RoleBinding};
+use orana_api::{TextList, accounts as api, message};
+
+use crate::{OperationError, OperationResult};
+
+/// What a request says about the bindings of an account.
+pub(super) enum BindingChange {
+    Replace(Vec<RoleBinding>),
+    /// The short form for an account with one binding. Absent values stay as they are.
+    Single {
+        role: Option<Role>,
+        scopes: Option<AccessScopes>,
+    },
+}
+
+fn role_of(role: api::Role) -> Role {
+    match role {
+        api::Role::Drainer => Role::Drainer,
+        api::Role::Viewer => Role::Viewer,
+        api::Role::Reader => Role::Reader,
+        api::Role::Client => Role::Client,
+        api::Role::Operator => Role::Operator,
+        api::Role::Admin => Role::Admin,
+    }
+}
+
+pub(super) fn describe_role(role: Role) -> api::Role {
+    match role {
+        Role::Drainer => api::Role::Drainer,
+        Role::Viewer => api::Role::Viewer,
+        Role::Reader => api::Role::Reader,
+        Role::Client => api::Role::Client,
+        Role::Operator => api::Role::Operator,
+        Role::Admin => api::Role::Admin,
+    }
+}
+
+pub(super) fn describe_binding(binding: &RoleBinding) -> api::RoleBinding {
+    api::RoleBinding {
+        role: describe_role(binding.role),
+        scopes: binding.scopes.texts().to_vec(),
+    }
+}
+
+pub(super) fn describe_bindings(bindings: &[RoleBinding]) -> Vec<api::RoleBinding> {
+    bindings.iter().map(describe_binding).collect()
+}
+
+fn parse_scopes(texts: &[String]) -> OperationResult<AccessScopes> {
+    AccessScopes::parse(texts).map_err(|error| OperationError::field("scopes", error))
+}
+
+fn explain(error: InvalidBindings) -> OperationError {
+    match error {
+        InvalidBindings::LimitedAdministrator => OperationError::invalid(
+            "scopes",
+            message!(
+                AdministratorWithScopes,
+                "an administrator can change its own scopes; use the role `operator`"
+            ),
+        ),
+        InvalidBindings::UnlimitedDrainer => OperationError::invalid(
+            "scopes",
+            message!(
+                DrainerWithoutScopes,
+                "the role `drainer` needs the name of its application as a scope, or `*` for all"
+            ),
+        ),
+        InvalidBindings::Count | InvalidBindings::Combined => OperationError::invalid(
+            "bindings",
+            message!(
+                InvalidBindings,
+                "expected 1 to 32 role bindings; `admin` and `drainer` cannot be combined with others"
+            ),
+        ),
+    }
+}
+
+impl BindingChange {
+    /// Parses the fields `role`, `scopes` and `bindings` of a request.
+    pub(super) fn new(
+        role: Option<api::Role>,
+        scopes: Option<TextList>,
+        bindings: Option<Vec<api::RoleBinding>>,
+    ) -> OperationResult<BindingChange> {
+        let Some(bindings) = bindings else {
+            return Ok(BindingChange::Single {
+                role: role.map(role_of),
+                scopes: scopes.map(|TextList(scopes)| parse_scopes(&scopes)).transpose()?,
+            });
+        };
+        if role.is_some() || scopes.is_some() {
+            return Err(OperationError::field(
+                "bindings",
+                "use either this or `role` and `scopes`",
+            ));
+        }
+        let mut parsed = Vec::new();
+        for binding in bindings {
+            parsed.push(RoleBinding {
+                role: role_of(binding.role),
+                scopes: parse_scopes(&binding.scopes)?,
+            });
+        }
+        Ok(BindingChange::Replace(parsed))
+    }
+
+    pub(super) fn apply(self, account: &mut Account) -> OperationResult<()> {
+        match (self, &mut account.bindings[..]) {
+            (BindingChange::Replace(bindings), _) => account.bindings = bindings,
+            (
+                BindingChange::Single {
+                    role: None,
+                    scopes: None,
+                },
+                _,
+            ) => {}
+            (BindingChange::Single { role, scopes }, [only]) => {
+                only.role = role.unwrap_or(only.role);
+                if let Some(scopes) = scopes {
+                    only.scopes = scopes;
+                }
+            }
+            (BindingChange::Single { .. }, _) => {
+                let reason = "this account has several role bindings; give all of them, with `--binding` in the CLI";
+                return Err(OperationError::field("bindings", reason));
+            }
+        }
+        if account.kind == AccountKind::User && account.role() == Some(Role::Drainer) {
+            let reason = message!(DrainerIsToken, "only a service account can have the role `drainer`");
+            return Err(OperationError::invalid("role", reason));
+        }
+        RoleBinding::validate(&account.bindings).map_err(explain)
+    }
+}

@@ -1,0 +1,161 @@
+//! Service accounts, and the rotation of their tokens.
+
+use std::sync::Arc;
+
+use orana_access::{Account, AccountKind, Caller, Credential};
+use orana_api::accounts::{
+    AddServiceAccount, ChangeServiceAccount, ListServiceAccounts, NewToken, RemoveServiceAccount, RevokeToken,
+    RotateToken, ServiceAccount, ServiceAccountList, Token,
+};
+use orana_api::{TimeSpan, message};
+use orana_core::audit::{AuditEvent, AuditedAccount};
+use orana_member::wall_time;
+
+use super::bindings::{BindingChange, describe_bindings};
+use super::new_account;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+/// The old and the new token of a rotation.
+const MAX_TOKENS: usize = 2;
+
+impl Operations {
+    /// Lists the service accounts.
+    pub async fn list_service_accounts(
+        self: &Arc<Self>,
+        _: &Caller,
+        request: ListServiceAccounts,
+    ) -> OperationResult<ServiceAccountList> {
+        let accounts = self.find_accounts(AccountKind::Service, request.q.as_deref());
+        let pages = self.pages(&request);
+        let selected = pages.describing(&accounts, |account| self.describe_service_account(account))?;
+        Ok(ServiceAccountList {
+            page: selected.page,
+            service_accounts: selected.rows,
+        })
+    }
+
+    /// Creates a service account. Only this response has its token.
+    pub async fn add_service_account(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: AddServiceAccount,
+    ) -> OperationResult<NewToken> {
+        let mut account = new_account(AccountKind::Service, &request.name)?;
+        BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
+        let event = AuditEvent::ServiceAccountAdded;
+        self.add_token(caller, event, request.reason, account, request.duration)
+            .await
+    }
+
+    /// Changes the permissions of a service account.
+    pub async fn change_service_account(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ChangeServiceAccount,
+    ) -> OperationResult<ServiceAccount> {
+        let mut account = self.stored_account(AccountKind::Service, &request.name)?;
+        BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
+        let event = AuditEvent::ServiceAccountUpdated;
+        self.store_account(caller, event, request.reason, &account, vec![account.save()])
+            .await?;
+        Ok(self.describe_service_account(&account))
+    }
+
+    /// Generates a second token. Only this response has it.
+    pub async fn rotate_token(self: &Arc<Self>, caller: &Caller, request: RotateToken) -> OperationResult<NewToken> {
+        let account = self.stored_account(AccountKind::Service, &request.name)?;
+        if account.credentials.len() >= MAX_TOKENS {
+            return Err(OperationError::conflict(message!(
+                TwoTokens,
+                "`{name}` already has two tokens; revoke the one that is no longer used first",
+                name = account.name
+            )));
+        }
+        self.add_token(
+            caller,
+            AuditEvent::TokenAdded,
+            request.reason,
+            account,
+            request.duration,
+        )
+        .await
+    }
+
+    /// Revokes one of two tokens.
+    pub async fn revoke_token(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: RevokeToken,
+    ) -> OperationResult<ServiceAccount> {
+        let mut account = self.stored_account(AccountKind::Service, &request.name)?;
+        let Some(position) = account.credentials.iter().position(|token| token.id() == request.id) else {
+            let reason = format!("`{}` has no token `{}`", account.name, shorten(&request.id));
+            return Err(OperationError::not_found(reason));
+        };
+        let revoked = account.credentials.remove(position);
+        if account.credentials.is_empty() {
+            return Err(OperationError::conflict(message!(
+                LastToken,
+                "this is the only token of `{name}`; rotate it first, or delete the service account",
+                name = account.name
+            )));
+        }
+        let mut writes = vec![account.save()];
+        writes.extend(self.member.read(|state| revoked.forget_use(state)));
+        self.store_account(caller, AuditEvent::TokenRemoved, request.reason, &account, writes)
+            .await?;
+        Ok(self.describe_service_account(&account))
+    }
+
+    /// Deletes a service account with its tokens.
+    pub async fn remove_service_account(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: RemoveServiceAccount,
+    ) -> OperationResult<ServiceAccount> {
+        let account = self.stored_account(AccountKind::Service, &request.name)?;
+        let described = self.describe_service_account(&account);
+        let removals = self.member.read(|state| account.remove(state));
+        self.store_account(
+            caller,
+            AuditEvent::ServiceAccountRemoved,
+            request.reason,
+            &account,
+            removals,
+        )
+        .await?;
+        Ok(described)
+    }
+
+    async fn add_token(
+        &self,
+        caller: &Caller,
+        event: fn(AuditedAccount) -> AuditEvent,
+        reason: Option<String>,
+        mut account: Account,
+        lifetime: Option<TimeSpan>,
+    ) -> OperationResult<NewToken> {
+        let token = account.add_token(lifetime.map(|TimeSpan(lifetime)| lifetime), wall_time());
+        let token = token.map_err(OperationError::internal)?;
+        self.store_account(caller, event, reason, &account, vec![account.save()])
+            .await?;
+        Ok(NewToken {
+            account: self.describe_service_account(&account),
+            token,
+        })
+    }
+
+    fn describe_service_account(&self, account: &Account) -> ServiceAccount {
+        let describe = |token: &Credential| Token {
+            id: token.id(),
+            created_at: token.created_at,
+            expires_at: token.expires_at,
+            used_at: self.member.read(|state| token.used_at(state)),
+        };
+        ServiceAccount {
+            name: account.name.clone(),
+            bindings: describe_bindings(&account.bindings),
+            tokens: account.credentials.iter().map(describe).collect(),
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! What one account must not be able to do to the others.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use orana_tests::clients::admin_client::{PASSWORD, ensure_fields};
+use orana_tests::clients::raw_client::{ConnectOptions, RawClient};
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
+use orana_wire::zookeeper::request::AuthRequest;
+use orana_wire::zookeeper::{Acl, ClientRequest};
+use serde_json::json;
+use sha1::{Digest, Sha1};
+
+use super::accounts::read_files;
+use super::client::{ALL, PermissionsClient, create_node, create_with_list, set_list, stranger_only};
+use super::fixture::{PermissionsFixture, TIMEOUT};
+
+const CLOSED: [(&str, &str); 1] = [("anonymous", "none")];
+
+fn register(client: &PermissionsClient, namespace: &str, service: &str, host: &str) -> Result<u16> {
+    let query = format!("namespaceId={namespace}&serviceName={service}&ip={host}&port=80");
+    let response = client
+        .http(client.ports.nacos)
+        .request(&format!("POST /nacos/v1/ns/instance?{query}"), "")?;
+    Ok(response.0)
+}
+
+fn count_listed(client: &PermissionsClient, namespace: &str) -> Result<usize> {
+    let line = format!("GET /nacos/v1/ns/instance/list?namespaceId={namespace}&serviceName=shop");
+    let list = client.http(client.ports.nacos).expect(200, &line, "")?;
+    Ok(list["hosts"].as_array().context("hosts")?.len())
+}
+
+#[tier(basic)]
+fn a_drain_in_one_namespace_neither_hides_nor_blocks_the_same_address_in_another() {
+    run_scenario("isolation-drains", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let dev = fixture.add_user("dev", "operator", "namespace:dev")?;
+        let prod = fixture.add_user("prod", "operator", "namespace:prod")?;
+        let drain = json!({"address": "127.0.9.1:80", "force": true});
+        register(&dev, "dev", "shop", "127.0.9.1")?;
+        ensure_fields(
+            &dev.api().expect(201, "POST /v1/drains", &drain)?,
+            json!({"namespace": "dev"}),
+        )?;
+
+        register(&prod, "prod", "shop", "127.0.9.1")?;
+        ensure!(count_listed(&dev, "dev")? == 0 && count_listed(&prod, "prod")? == 1);
+        prod.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure!(count_listed(&prod, "prod")? == 0);
+        dev.api().expect(200, "DELETE /v1/drains/127.0.9.1:80", "")?;
+        ensure!(count_listed(&dev, "dev")? == 1 && count_listed(&prod, "prod")? == 0);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_invented_follower_delays_only_the_drains_in_its_own_scope() {
+    run_scenario("isolation-followers", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[CLOSED[0], ("site", "east")])?;
+        let dev = fixture.add_user("dev", "operator", "namespace:dev")?;
+        let follower = json!({"follower": "invented", "site": "east", "keep": "7d"});
+        let drain_in = |namespace: &str| {
+            register(&fixture.root, namespace, "shop", "127.0.9.1")?;
+            let drain = json!({"address": "127.0.9.1:80", "namespace": namespace, "force": true});
+            fixture.root.api().expect(201, "POST /v1/drains", drain)
+        };
+        // With an open drain, the request does not wait for one.
+        drain_in("dev")?;
+        dev.api().expect(200, "POST /v1/site-drains", follower)?;
+        ensure!(drain_in("dev")?.to_string().contains("invented"));
+        ensure!(!drain_in("prod")?.to_string().contains("invented"));
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_account_that_opens_all_the_streams_it_can_leaves_some_for_the_others() {
+    run_scenario("isolation-streams", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let mut streams = Vec::new();
+        let mut open = |client: &PermissionsClient| {
+            let mut stream = client.stream("/v1/audit/stream")?;
+            let is_open = stream.next().context("a status")?.contains("200");
+            streams.push(stream);
+            anyhow::Ok(is_open)
+        };
+        let dev = fixture.add_user("dev", "operator", "namespace:dev")?;
+        let mut opened = 0;
+        while open(&dev)? {
+            opened += 1;
+        }
+        ensure!(opened > 24, "a single account got only {opened} of 32 streams");
+        ensure!(open(&fixture.add_user("prod", "viewer", "namespace:prod")?)? && open(&fixture.root)?);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_acl_holds_against_a_search_by_prefix_and_another_spelling() {
+    run_scenario("isolation-acls", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let stranger = fixture.add_user("eve", "operator", "")?;
+        let mut session = fixture.root.zookeeper()?;
+        create_node(
+            &mut session,
+            "/services/bank/1",
+            r#"{"name":"bank","id":"1","address":"127.7.7.7","port":80}"#,
+        )?;
+        let finds = |client: &PermissionsClient| {
+            anyhow::Ok(client.api().get("search?q=127.7.")?.to_string().contains("127.7.7.7"))
+        };
+        ensure!(finds(&stranger)?);
+        ensure!(session.call(&set_list("/services/bank", stranger_only()))?.is_ok());
+
+        ensure!(!finds(&stranger)? && finds(&fixture.root)?);
+        for (service, status) in [("BANK", 403), ("Bank", 403), ("banks", 200)] {
+            ensure!(
+                register(&stranger, "public", service, "127.0.9.1")? == status,
+                "{service}"
+            );
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_lease_that_a_member_does_not_know_cannot_be_ended_without_its_secret() {
+    run_scenario("isolation-leases", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let api = PermissionsClient::without_password(cluster.ports[0]).api();
+        let granted = eventually(TIMEOUT, || api.expect(201, "POST /v1/leases", ""))?;
+        let lease = granted["lease"].as_str().context("a path")?;
+        api.expect(204, &format!("DELETE {lease}"), "")?;
+
+        // This member cannot tell an ended lease from one that only another side of a partition has.
+        let (id, _) = lease.rsplit_once('-').context("a secret")?;
+        let rejection = api.expect(404, &format!("DELETE {id}-1"), "")?;
+        let revision = || anyhow::Ok(api.get("services")?["revision"].take());
+        let before = revision()?;
+        for _ in 0..20 {
+            ensure!(api.expect(404, &format!("DELETE {id}-1"), "")? == rejection);
+        }
+        let written = revision()?
+            .as_i64()
+            .zip(before.as_i64())
+            .map(|(after, before)| after - before);
+        ensure!(
+            written.is_some_and(|commands| commands < 20),
+            "{written:?} revocations entered the log"
+        );
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_deleted_user_cannot_keep_its_session_by_resuming_it_after_a_restart() {
+    run_scenario("isolation-deleted-user", 0, |scenario| {
+        const SESSION_MS: i32 = 4_000;
+        let mut fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let port = fixture.ports.zookeeper;
+        let log_in = |session: &mut RawClient, name: &str| {
+            let proof = format!("{name}:{PASSWORD}");
+            let request = AuthRequest {
+                kind: 0,
+                scheme: Some("digest".into()),
+                auth: Some(proof.as_bytes()),
+            };
+            anyhow::Ok(session.call(&ClientRequest::Auth(request))?.is_ok())
+        };
+        let mut sessions = Vec::new();
+        for name in ["kept", "deleted"] {
+            fixture.add_user(name, "client", "")?;
+            let mut session = RawClient::connect(port, SESSION_MS)?;
+            ensure!(log_in(&mut session, name)?);
+            ensure!(
+                session
+                    .call(&requests::create(&format!("/{name}"), b"", NodeMode::Ephemeral))?
+                    .is_ok()
+            );
+            sessions.push((name, ConnectOptions::resume(SESSION_MS, session.session())));
+        }
+        let server = fixture.cluster.members.server(0);
+        server.terminate()?;
+        server.restart()?;
+        fixture.root.api().expect(200, "DELETE /v1/users/deleted", "")?;
+
+        let mut observer = fixture.root.zookeeper()?;
+        eventually(TIMEOUT, || {
+            for (name, resume) in &sessions {
+                if let Ok(mut session) = RawClient::open(port, resume) {
+                    let _ = log_in(&mut session, name);
+                }
+            }
+            std::thread::sleep(Duration::from_millis(200));
+            ensure!(
+                !observer.call(&requests::exists("/deleted"))?.is_ok(),
+                "the node is still there"
+            );
+            Ok(())
+        })?;
+        ensure!(observer.call(&requests::exists("/kept"))?.is_ok());
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_digest_of_a_password_is_stored_only_for_an_acl() {
+    run_scenario("isolation-digests", 0, |scenario| {
+        let mut fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let mut provider = fixture.add_user("shop", "client", "")?.zookeeper()?;
+        create_node(&mut provider, "/services/shop", "")?;
+        let as_dubbo_does = create_with_list("/services/shop/1", NodeMode::Ephemeral, Acl::new(ALL, "auth", ""));
+        ensure!(provider.call(&as_dubbo_does)?.is_ok());
+
+        let owner = fixture.add_user("vault", "client", "")?;
+        let protected = create_with_list("/vault", NodeMode::Persistent, Acl::new(ALL, "auth", ""));
+        ensure!(owner.zookeeper()?.call(&protected)?.is_ok());
+        ensure!(owner.zookeeper()?.call(&requests::set_data("/vault", b"new"))?.is_ok());
+
+        let server = fixture.cluster.members.server(0);
+        server.terminate()?;
+        let stored = read_files(&server.data())?;
+        let is_stored = |name: &str| stored.contains(&STANDARD.encode(Sha1::digest(format!("{name}:{PASSWORD}"))));
+        ensure!(is_stored("vault") && !is_stored("shop"));
+        Ok(())
+    });
+}
