@@ -15,9 +15,12 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [disks, namespaces, releases, upstream, kills, endurance, packages, simulation, chaos, fuzz]
+        part: [disks, namespaces, releases, upstream, kills, endurance, packages, upgrades, simulation, chaos, fuzz]
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The part `upgrades` builds an earlier commit.
+          fetch-depth: 0
       - uses: ./.github/actions/interop
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask nightly ${{ matrix.part }}
       - uses: actions/upload-artifact@v4

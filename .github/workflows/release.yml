@@ -64,7 +64,7 @@ jobs:
         with:
           name: linux
       - uses: docker/setup-qemu-action@v3
-      - name: Build and start one image for each processor
+      - name: Build and start one image for each architecture
         run: |
           for pair in x86_64:amd64 arm64:arm64; do
             name=${pair#*:}

@@ -127,11 +127,11 @@ impl MeasuredSite {
         let settings = HttpSettings::new(ARRIVAL_TIMEOUT, MAX_RESPONSE_BYTES);
         let api = ApiClient::new(format!("http://{}", server.http), settings);
         let set_up = SetUp {
-            secret: server.setup_secret().await?,
+            secret: server.setup_secret().await?.into(),
             name: "admin".to_owned(),
-            password: "only-for-the-benchmark".to_owned(),
+            password: "only-for-the-benchmark".into(),
         };
-        let session_token = api.send(&set_up).await?.session_token;
+        let session_token = api.send(&set_up).await?.session_token.expose().to_owned();
         let api = api.with_header(
             AUTHORIZATION,
             HeaderValue::from_str(&format!("Bearer {session_token}"))?,
@@ -160,7 +160,7 @@ impl SitePair {
             ..AddServiceAccount::default()
         };
         Ok(SitePair {
-            token: west.api.send(&reader).await?.token,
+            token: west.api.send(&reader).await?.token.expose().to_owned(),
             relay: DelayRelay::start(west.server.http, delay).await?,
             east,
             west,
@@ -203,7 +203,7 @@ impl SitePair {
         let link = AddSite {
             name: "west".to_owned(),
             urls: vec![format!("http://{}", self.relay.address)],
-            token: Some(self.token.clone()),
+            token: Some(self.token.as_str().into()),
             max_instances: Some(2 * instance_count + 100_000),
             ..AddSite::default()
         };

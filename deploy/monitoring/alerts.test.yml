@@ -374,3 +374,38 @@ tests:
         expr: count without (alertstate) (ALERTS{alertstate="firing"})
         exp_samples:
           - {value: 1, labels: '{alertname="OranaLoginsFail", severity="warning", job="orana", protocol="nacos"}'}
+
+  # A short gap is silent, and two members give one alert.
+  - name: OranaServiceDown
+    interval: 1m
+    input_series:
+      - {series: 'orana_service_down{job="services", instance="a", orana_service="pay"}', values: 0 1 0x7 1x10}
+      - {series: 'orana_service_down{job="services", instance="b", orana_service="pay"}', values: 0 1 0x7 1x10}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 15m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaServiceDown", severity="critical", job="services", orana_service="pay"}'}
+
+  - name: OranaClientsStale
+    interval: 1m
+    input_series:
+      - {series: 'orana_stale_clients{job="services", instance="a", orana_application="pay"}', values: 2x10}
+    promql_expr_test:
+      - {eval_time: 3m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 8m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaClientsStale", severity="warning", job="services", orana_application="pay"}'}
+
+  - name: OranaRolloutPaused
+    interval: 1m
+    input_series:
+      - {series: 'orana_problems{job="services", instance="a", kind="rollout_paused", level="warning"}', values: 1x10}
+    promql_expr_test:
+      - {eval_time: 1m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 4m
+        expr: count without (alertstate) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {value: 1, labels: '{alertname="OranaRolloutPaused", severity="warning", job="services"}'}

@@ -18,6 +18,17 @@ scrape_configs:
     static_configs:
       - targets: ["a:7710", "b:7710", "c:7710"]
 
+  # The state of each service. All members return the same values. Keep `orana` out of the name of this job.
+  - job_name: services
+    metrics_path: /v1/prometheus/services
+    scheme: https
+    tls_config:
+      ca_file: orana-ca.pem
+    authorization:
+      credentials_file: orana-discovery.token
+    static_configs:
+      - targets: ["a:7710", "b:7710", "c:7710"]
+
   # The applications that are registered in Orana. They never get this token.
   - job_name: applications
     http_sd_configs:

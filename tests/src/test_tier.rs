@@ -29,6 +29,8 @@ pub enum Tier {
     Endurance,
     /// Tier 3: the archives and packages of a release.
     Packages,
+    /// Tier 3: a cluster that mixes this build with the one that froze the formats.
+    Upgrades,
 }
 
 static CURRENT: OnceLock<Tier> = OnceLock::new();

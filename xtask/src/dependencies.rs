@@ -96,6 +96,22 @@ mod tests {
         Ok(())
     }
 
+    /// Cargo unifies features, so one that the SDK enables changes how the program's own use of a library behaves.
+    #[test]
+    fn the_sdk_changes_no_library_that_a_program_uses_too() -> Result<()> {
+        let tree = dependency_tree(&["--package=orana", "--edges=normal", "--all-features"])?;
+        for (library, allowed) in [
+            ("reqwest", &[][..]),
+            ("serde_json", &["alloc", "default", "raw_value", "std"]),
+        ] {
+            let line = tree.lines().find(|line| line.split(' ').next() == Some(library));
+            let line = line.ok_or_else(|| anyhow::anyhow!("the SDK does not use {library}"))?;
+            let mut features = line.split(' ').nth(2).unwrap_or_default().split_terminator(',');
+            assert!(features.all(|feature| allowed.contains(&feature)), "{line}");
+        }
+        Ok(())
+    }
+
     #[test]
     fn a_program_with_zookeeper_alone_compiles_no_other_client() -> Result<()> {
         let tree = dependency_tree(&[

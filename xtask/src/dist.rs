@@ -41,7 +41,7 @@ pub(crate) fn make(platforms: &[Platform]) -> Result<()> {
     for platform in &platforms {
         require_tools(*platform)?;
     }
-    // Packages keep the rights of their files.
+    // Packages keep the permissions of their files.
     rustix::process::umask(Mode::WGRP | Mode::WOTH);
     let release = files::empty_directory(paths::built("dist"))?;
     for platform in platforms {

@@ -76,6 +76,8 @@ const REQUIREMENTS: &[Requirement] = &[
     interop("lsof", Evidence::File("/usr/bin/lsof")),
     interop("wget", Evidence::File("/usr/bin/wget")),
     interop("clickhouse-server", Evidence::File("/usr/sbin/clickhouse-server")),
+    interop("slapd", Evidence::File("/usr/sbin/slapd")),
+    interop("ldap-utils", Evidence::File("/usr/bin/ldapmodify")),
     interop("etcd-server", Evidence::Command(&["etcd", "--version"])),
     interop(
         "kubernetes-server",

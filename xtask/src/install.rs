@@ -79,7 +79,7 @@ pub(crate) fn zigbuild() -> Result<PathBuf> {
     Ok(programs)
 }
 
-/// Installs glibc 2.17 for both processors, with which the scenarios run the programs of a release.
+/// Installs glibc 2.17 for both architectures, with which the scenarios run the programs of a release.
 pub(crate) fn old_glibc() -> Result<()> {
     for package in ["sysroot_linux-64", "sysroot_linux-aarch64"] {
         if !tool_directory(package).exists() {
@@ -102,7 +102,7 @@ pub(crate) fn rnacos() -> Result<()> {
 /// Builds r-nacos with its own release profile, for comparisons of the servers, unless `RNACOS_BIN` names one.
 /// Returns the program.
 pub(crate) fn optimized_rnacos() -> Result<PathBuf> {
-    build_rnacos("interop/rnacos-optimised", &[])
+    build_rnacos("interop/rnacos-optimized", &[])
 }
 
 fn build_rnacos(folder: &str, profile: &[(&str, &str)]) -> Result<PathBuf> {

@@ -3,15 +3,18 @@
 //! No table here lists tests. A scenario names its tiers with `#[tier(…)]`, which makes the tier the last word of
 //! the test's path. An ignored test of a crate stands in a module with the name of its tier.
 
+use std::path::PathBuf;
 use std::process::Command;
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 
 use crate::cargo_command::{self, run};
 use crate::doctor::{self, RequiredBy};
 use crate::{dist, fuzz, install, package, paths};
+
+const GOLDEN_LOG: &str = "crates/server/orana-state/tests/golden/log.txt";
 
 /// The parts of tier 3. Each one runs alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -30,6 +33,8 @@ pub(crate) enum NightlyPart {
     Endurance,
     /// The archives and packages of `dist`, and the code for macOS
     Packages,
+    /// A rolling upgrade from the commit that froze the formats, and back; BASELINE_BIN names another build
+    Upgrades,
     /// The crates of the SDK, packaged and compiled from their packages
     Crates,
     /// Simulated clusters with new seeds, for an hour
@@ -79,6 +84,7 @@ fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
         NightlyPart::Simulation => return run_simulation(&["--release", "--for", "1h"].map(str::to_owned)),
         NightlyPart::Chaos => return run_chaos(&["--for", "20m"].map(str::to_owned)),
         NightlyPart::Packages => return run_packages(topic),
+        NightlyPart::Upgrades => return run_upgrades(topic),
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
         NightlyPart::Releases | NightlyPart::Upstream | NightlyPart::Endurance => install::rnacos()?,
@@ -94,6 +100,36 @@ fn run_packages(topic: Option<&str>) -> Result<()> {
     dist::make(&[])?;
     run(&mut nextest_command(&["packages"], topic))?;
     dist::check_macos()
+}
+
+fn run_upgrades(topic: Option<&str>) -> Result<()> {
+    let mut nextest = nextest_command(&["upgrades"], topic);
+    if std::env::var_os("BASELINE_BIN").is_none() {
+        nextest.env("BASELINE_BIN", build_baseline()?);
+    }
+    use_release_binary(&mut nextest)?;
+    run(&mut nextest)
+}
+
+/// Builds the commit that froze the formats, which is the one that added the golden log.
+fn build_baseline() -> Result<PathBuf> {
+    let git = || cargo_command::in_repository("git");
+    let added = cargo_command::output(git().args(["log", "--diff-filter=A", "--format=%H", "--", GOLDEN_LOG]))?;
+    let commit = added.lines().last().context("no commit adds the golden log")?;
+    let is_shallow = cargo_command::output(git().args(["rev-parse", "--is-shallow-repository"]))?;
+    ensure!(
+        is_shallow.trim() == "false",
+        "this clone lacks the history; run `git fetch --unshallow`"
+    );
+    let sources = paths::built("baseline").join(commit);
+    std::fs::create_dir_all(&sources)?;
+    let archive = sources.with_extension("tar");
+    run(git().args(["archive", commit, "--output"]).arg(&archive))?;
+    run(Command::new("tar").arg("-xf").arg(&archive).current_dir(&sources))?;
+    let mut build = cargo_command::command();
+    build.args(["build", "--locked", "-p", "orana-cli", "--target-dir", "target"]);
+    run(build.current_dir(&sources))?;
+    Ok(sources.join("target/debug/orana"))
 }
 
 fn run_scenarios(tiers: &[&str], topic: Option<&str>) -> Result<()> {

@@ -5,6 +5,7 @@ mod cold_start;
 mod failover;
 mod memory;
 mod overload;
+mod releases;
 mod restart;
 mod rolling;
 
@@ -27,6 +28,10 @@ pub(super) enum Phase {
     Change,
     /// A rolling deployment replaces a fifth of the large service
     Rolling,
+    /// The same behind a readiness gate
+    GatedRolling,
+    /// A staged rollout changes the config that all processes share
+    Rollout,
     /// All members stop and start again
     Restart,
     /// The leader is killed
@@ -63,6 +68,8 @@ impl Phase {
             Phase::Memory => memory::run(testbed).await,
             Phase::Change => change::run(testbed).await,
             Phase::Rolling => rolling::run(testbed).await,
+            Phase::GatedRolling => releases::run_gated_rolling(testbed).await,
+            Phase::Rollout => releases::run_rollout(testbed).await,
             Phase::Restart => restart::run(testbed).await,
             Phase::Failover => failover::run(testbed).await,
             Phase::Overload => overload::run(testbed).await,

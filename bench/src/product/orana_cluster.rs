@@ -69,17 +69,22 @@ impl OranaCluster {
 
     /// Creates accounts for applications, each with [`PASSWORD`].
     pub(crate) async fn add_client_accounts(&self, names: &[String]) -> Result<()> {
-        let api = self.members.first().context("no member")?.log_in().await?;
+        let api = self.administrator().await?;
         for name in names {
             let user = AddUser {
                 name: name.clone(),
-                password: PASSWORD.to_owned(),
+                password: PASSWORD.into(),
                 role: Some(Role::Client),
                 ..AddUser::default()
             };
             api.send(&user).await?;
         }
         Ok(())
+    }
+
+    /// A client of the first member.
+    pub(crate) async fn administrator(&self) -> Result<ApiClient> {
+        self.members.first().context("no member")?.log_in().await
     }
 
     /// The Nacos address of the leader.
@@ -167,9 +172,12 @@ impl Member {
         let api = ApiClient::new(format!("http://{}", self.http), settings);
         let login = LogIn {
             name: "admin".to_owned(),
-            password: PASSWORD.to_owned(),
+            password: PASSWORD.into(),
         };
         let token = api.send(&login).await?.session_token;
-        Ok(api.with_header(AUTHORIZATION, HeaderValue::from_str(&format!("Bearer {token}"))?))
+        Ok(api.with_header(
+            AUTHORIZATION,
+            HeaderValue::from_str(&format!("Bearer {}", token.expose()))?,
+        ))
     }
 }

@@ -19,6 +19,8 @@ mod demo;
 mod drain;
 mod explain;
 mod export;
+mod gate;
+mod group;
 mod identity;
 mod import;
 mod init;
@@ -26,8 +28,10 @@ mod instance;
 mod login;
 mod namespace;
 mod operations;
+mod problems;
 mod registries;
 mod restore;
+mod rollout;
 mod rule;
 pub(crate) mod server;
 mod service_account;
@@ -36,9 +40,11 @@ mod shell;
 mod site_policy;
 mod sites;
 mod status;
+mod test_login;
 mod tree;
 mod version;
 mod watch;
+mod webhooks;
 
 use clap::Subcommand;
 use rustix::fs::Mode;
@@ -106,11 +112,17 @@ commands! {
         Call(call::CallCommand),
         /// Take a host or instance out of service before stopping it, or bring it back
         Drain(drain::DrainCommand),
+        /// Keep new instances out of service until they are ready
+        #[command(visible_alias = "gates")]
+        Gate(gate::GateCommand),
     }
     "Configs and traffic" {
         /// Read, publish, compare and roll back configs
         #[command(visible_alias = "configs")]
         Config(config::ConfigCommand),
+        /// Follow and steer config changes that are released in stages
+        #[command(visible_alias = "rollouts")]
+        Rollout(rollout::RolloutCommand),
         /// Manage Dubbo traffic rules, such as timeouts, weights and routes
         #[command(visible_alias = "rules")]
         Rule(rule::RuleCommand),
@@ -121,16 +133,16 @@ commands! {
         Undo(change::UndoCommand),
     }
     "Troubleshooting" {
-        /// List the problems that need attention
+        /// List and mute the problems that need attention
         #[command(subcommand, visible_alias = "problems")]
-        Problem(operations::ProblemCommand),
-        /// Show when and why instances registered, changed and were removed
+        Problem(problems::ProblemCommand),
+        /// Show the timeline of instances, configs, rules, drains and members
         #[command(subcommand, visible_alias = "events")]
         Event(operations::EventCommand),
         /// Show who changed what, and which requests were denied
         #[command(subcommand, visible_alias = "audits")]
         Audit(operations::AuditCommand),
-        /// Explain which providers a call can reach and why, without making the call
+        /// Explain what clients get for a service or config, or which providers a call can reach
         Explain(explain::ExplainCommand),
         /// Inspect connected clients and what they register and subscribe to
         #[command(visible_alias = "clients")]
@@ -153,6 +165,9 @@ commands! {
         /// Manage links to other sites
         #[command(visible_alias = "sites")]
         Site(sites::SitesCommand),
+        /// Send problems and changes to a chat or a program
+        #[command(visible_alias = "webhooks")]
+        Webhook(webhooks::WebhookCommand),
         /// Create and restore backups
         #[command(subcommand, visible_alias = "backups")]
         Backup(backup::BackupCommand),
@@ -163,10 +178,13 @@ commands! {
         /// Manage users
         #[command(visible_alias = "users")]
         User(accounts::UsersCommand),
+        /// Give roles to the groups of your OIDC provider or LDAP directory
+        #[command(visible_alias = "groups")]
+        Group(group::GroupCommand),
         /// Manage the accounts of applications and scripts, and rotate their tokens
         #[command(visible_alias = "service-accounts")]
         ServiceAccount(service_account::ServiceAccountCommand),
-        /// Check what an account may do
+        /// Check what an account may do, and test single sign-on
         Auth(auth::AuthCommand),
         /// Create TLS certificates for members and clients
         #[command(subcommand, visible_alias = "certificates")]

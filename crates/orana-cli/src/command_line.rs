@@ -18,6 +18,9 @@ use crate::failure::EXIT_CODES;
 /// The verb that a noun on its own stands for.
 const DEFAULT_VERB: &str = "list";
 
+/// Words that are never taken for a search term in place of a verb.
+const RESERVED_VERBS: [&str; 6] = ["get", "create", "update", "delete", "watch", "help"];
+
 const SERVER_HELP: &str = "\
 Most commands have the form `orana NOUN VERB [NAME]`. A noun can be singular or plural, and on its own it means `list`.
 Use -n to select a namespace, -A for all namespaces, and -o json|yaml|wide to choose the output format.
@@ -93,12 +96,22 @@ fn normalize(root: &Command, arguments: impl Iterator<Item = OsString>) -> Vec<O
             break;
         }
     }
-    // Any other word is probably a misspelled verb, which must not turn into a search term.
-    let is_list_flag = |word: &OsString| word.to_string_lossy().starts_with('-') && word != "-h" && word != "--help";
-    if command.find_subcommand(DEFAULT_VERB).is_some() && rest.peek().is_none_or(is_list_flag) {
+    let is_for_list = |word: &OsString| is_list_argument(command, &word.to_string_lossy());
+    if command.find_subcommand(DEFAULT_VERB).is_some() && rest.peek().is_none_or(is_for_list) {
         path.push(DEFAULT_VERB.into());
     }
     path.into_iter().chain(flags).chain(rest).collect()
+}
+
+/// Whether `word`, in place of a verb, is an argument of `list`. If the noun has other verbs, a word that is no flag is
+/// probably a misspelled verb, which must not turn into a search term.
+fn is_list_argument(noun: &Command, word: &str) -> bool {
+    if word.starts_with('-') {
+        return word != "-h" && word != "--help";
+    }
+    let mut verbs = noun.get_subcommands().filter(|verb| verb.get_name() != "help");
+    let is_search = |verb: &Command| verb.get_name() == DEFAULT_VERB && verb.get_positionals().next().is_some();
+    verbs.all(is_search) && !RESERVED_VERBS.contains(&word)
 }
 
 /// The number of words that a flag and its value take up, or `None` if `word` is not a flag of `command`.

@@ -1,12 +1,14 @@
 //! Errors of commands and their exit codes.
 
 pub(crate) mod client_failure;
+pub(crate) mod manual_section;
 pub(crate) mod zookeeper_failure;
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
 use std::io;
 use std::process::ExitCode;
 
+use crate::failure::manual_section::ManualSection;
 use crate::terminal::print;
 
 /// The exit codes, for `--help`.
@@ -41,14 +43,31 @@ pub(crate) enum FailureKind {
 #[derive(Debug)]
 pub(crate) enum CommandError {
     /// An error with a message.
-    Message(FailureKind, String),
+    Message(FailureKind, ErrorMessage),
     /// The reader of standard output has closed it, as `head` does. This is no error.
     OutputClosed,
 }
 
+/// It is displayed without its section, so that warnings and notes about retries do not repeat the reference.
+#[derive(Debug)]
+pub(crate) struct ErrorMessage {
+    pub(crate) text: String,
+    /// The section of the manual to read if the command ends with this error.
+    section: Option<ManualSection>,
+}
+
 impl CommandError {
     pub(crate) fn new(kind: FailureKind, message: impl Display) -> CommandError {
-        CommandError::Message(kind, message.to_string())
+        let text = message.to_string();
+        CommandError::Message(kind, ErrorMessage { text, section: None })
+    }
+
+    /// Refers the user to a section of the manual.
+    pub(crate) fn with_section(mut self, section: Option<ManualSection>) -> CommandError {
+        if let CommandError::Message(_, message) = &mut self {
+            message.section = section;
+        }
+        self
     }
 
     /// The error for an unknown name. `noun` is the command that lists the known names.
@@ -60,7 +79,7 @@ impl CommandError {
     /// The message, without the exit code.
     pub(crate) fn message(&self) -> &str {
         match self {
-            CommandError::Message(_, message) => message,
+            CommandError::Message(_, message) => &message.text,
             CommandError::OutputClosed => "standard output was closed",
         }
     }
@@ -69,11 +88,20 @@ impl CommandError {
     pub(crate) fn report(self) -> ExitCode {
         match self {
             CommandError::Message(kind, message) => {
-                print::note(format_args!("error: {message}"));
+                match message.section {
+                    Some(section) => print::note(format_args!("error: {message}; see {section}")),
+                    None => print::note(format_args!("error: {message}")),
+                }
                 ExitCode::from(kind as u8)
             }
             CommandError::OutputClosed => ExitCode::SUCCESS,
         }
+    }
+}
+
+impl Display for ErrorMessage {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)
     }
 }
 

@@ -66,7 +66,7 @@ priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
 
-# No limit for the processor: a member that has to pause looks like a lost one to the others.
+# No limit for the CPU: a member that has to pause looks like a lost one to the others.
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 2Gi}

@@ -42,7 +42,7 @@ async fn a_client_balances_over_servers_by_weight() -> Result<(), Box<dyn Error>
 
     let status = client.one(note("a")).await.unwrap_err();
     assert_eq!(status.code(), Code::Unavailable, "{status}");
-    assert!(status.message().contains("lists no healthy instance"), "{status}");
+    assert!(status.message().contains("no instance of `notes`"), "{status}");
 
     let listener = TcpListener::bind("127.0.0.1:0").await?;
 

@@ -120,7 +120,7 @@ fn a_text_that_looks_like_dubbo_metadata_never_hides_a_configuration() {
 
 #[tier(basic)]
 fn a_beta_release_is_checked_and_audited_like_any_other_write() {
-    with_server("beta-rights", |clients| {
+    with_server("beta-permissions", |clients| {
         let beta = format!("betaIps: {HOST}\r\n");
         create_read_only(clients, "G", "bank.yaml", "limit: 1")?;
         ensure!(publish(clients, &beta, "G", "bank.yaml", "limit: 2")? == 403);

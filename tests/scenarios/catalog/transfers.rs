@@ -1,6 +1,7 @@
 //! Import, export, clone, the comparison of namespaces, and `load-configs`.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -253,6 +254,11 @@ fn the_command_line_moves_configs_through_a_file_and_a_directory() {
         );
 
         api.command(&format!("config export {path}.zip -n dev --group G"))?;
+        // Configurations contain passwords.
+        for file in [format!("{path}.zip"), format!("{path}/G/new.yaml")] {
+            let mode = fs::metadata(&file)?.permissions().mode() & 0o777;
+            ensure!(mode == 0o600, "{file} has the mode {mode:o}");
+        }
         api.command(&format!("config import {path}.zip --policy overwrite --dry-run"))?;
         ensure!(text(&api, "public", "added.json")?.is_none());
         api.command(&format!("config import {path}.zip --policy overwrite"))?;

@@ -39,7 +39,7 @@ fn dubbo_logs_in_over_zookeeper_and_nacos() {
         ensure_fields(&root.get("instance-events")?, json!({"entries": [{"user": "ann"}]}))?;
         let without_login = format!("dubbo://127.0.0.1:{}", ports.dubbo);
         application(DubboRelease::Java27, &without_login)
-            .argument("centres=off")
+            .argument("centers=off")
             .start_provider("stranger")?
             .expect_failure("anonymous")
     });

@@ -67,7 +67,7 @@ impl RegistryServer {
             OldRelease::Java26 => DubboApplication::from_program(scenario, &JAVA_26, address),
         };
         // Failed requests are repeated every second instead of every five.
-        application.argument("centres=off").argument("retry=1000")
+        application.argument("centers=off").argument("retry=1000")
     }
 
     fn tree(&self) -> Result<TreeClient> {

@@ -271,7 +271,7 @@ fn a_dubbo_application_registers_through_a_dubbo_registry_with_tls() {
         let server = start_server(scenario, &certificates.server(), &settings)?;
         let address = format!("dubbo://{registry}?ssl-enabled=true");
         let application = DubboApplication::new(scenario, DubboRelease::Java27, address)
-            .argument("centres=off")
+            .argument("centers=off")
             .argument(format!("ssl-ca={}", certificates.client("ca.pem")));
         let provider = application.start_provider("provider")?.ready()?;
         wait_registered(&TreeClient::new(server.address())?, &[provider.port], WAIT_TIMEOUT)?;

@@ -21,8 +21,8 @@ use orana_tests::{ServerProduct, ServerSetup, TestCluster, TestScenario, scenari
 const SHORT_SESSION_MS: i32 = 2_000;
 /// The log format that a member claims to read stands for its version.
 const VERSION_SETTING: &str = "test-upgrade-format";
-const PRESENT_VERSION: &str = "7";
-const NEXT_VERSION: &str = "8";
+const PRESENT_VERSION: &str = "10";
+const NEXT_VERSION: &str = "11";
 /// Longer than members need to notice the version of another one.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longer than the members need to connect again after a cut.
@@ -296,8 +296,8 @@ fn change_version(cluster: &mut TestCluster, member: usize, version: &str) -> Re
 }
 
 fn uses_new_format(cluster: &mut TestCluster) -> bool {
+    let format = format!("format={NEXT_VERSION}");
     let mut members = cluster.running().into_iter();
-    members.any(|member| {
-        !health::lines(cluster.server(member).log(), 0, &["it is used from now on", "format=8"]).is_empty()
-    })
+    members
+        .any(|member| !health::lines(cluster.server(member).log(), 0, &["it is used from now on", &format]).is_empty())
 }

@@ -74,13 +74,13 @@ fn open_console(hosts: &PageHosts) -> Result<()> {
     Ok(())
 }
 
-/// Registers over Nacos and Eureka as the user of the page, without TLS.
-fn register_applications(scenario: &TestScenario, hosts: &PageHosts) -> Result<()> {
-    let login = Some(("shop", TYPED_PASSWORD));
+/// Registers over Nacos and Eureka as the service account of the page, without TLS.
+fn register_applications(scenario: &TestScenario, hosts: &PageHosts, token: &str) -> Result<()> {
+    let login = Some(("shop", token));
     let members = "a:8848,b:8848,c:8848";
     let mut nacos = NacosSdk::start(scenario, &hosts.on_workstation(&JAVA_2), "nacos", members, login)?;
     nacos.register("cart", 80, &[])?;
-    let url = format!("http://shop:{TYPED_PASSWORD}@a:8761/eureka");
+    let url = format!("http://shop:{token}@a:8761/eureka");
     let _eureka = scenario.start_program(&hosts.on_workstation(&EUREKA), "eureka", &[&url, "80"])?;
     eventually(TIMEOUT, || {
         let services = hosts.run("w", "orana services")?.to_lowercase();
@@ -100,29 +100,28 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
         "manual-cluster",
         &[&CURATOR, &JAVA_2, &EUREKA],
         |scenario, hosts, page| {
-            hosts.follow(&page.section("Start in three steps")?)?;
-            hosts.follow(&page.section("Use the cluster")?)?;
+            hosts.follow(&page.section("Create the cluster")?)?;
+            hosts.follow(&page.section("Connect to the cluster")?)?;
             open_console(hosts)?;
-            let arguments = ["a:2181", &format!("shop:{TYPED_PASSWORD}")];
+            // The page has printed the first token, which only its reader has seen.
+            let token = hosts.run("w", "orana service-account rotate shop")?;
+            let token = token.trim();
+            let arguments = ["a:2181", &format!("shop:{token}")];
             let mut curator = scenario.start_program(&hosts.on_workstation(&CURATOR), "curator", &arguments)?;
             curator.wait_for("connected ", TIMEOUT)?;
             curator.request("write /shop", "written ", TIMEOUT)?;
             wait_until_curator_knows(&mut curator, &["a", "b", "c"])?;
-            register_applications(scenario, hosts)?;
+            register_applications(scenario, hosts, token)?;
 
-            hosts.follow(&page.section("Restart or upgrade all members")?)?;
-            hosts.follow(&page.section("Add a member")?)?;
+            hosts.follow(&ManualPage::read("docs/operate/upgrades.md")?)?;
+            let members = ManualPage::read("docs/operate/members.md")?;
+            hosts.follow(&members.section("Add a member")?)?;
             wait_until_curator_knows(&mut curator, &["d"])?;
             curator.stop(TIMEOUT)?;
-            for heading in [
-                "Replace a member",
-                "Remove a member",
-                "Renew certificates",
-                "Move a member to another address",
-            ] {
-                hosts.follow(&page.section(heading)?)?;
-            }
-            Ok(())
+            hosts.follow(&members.section("Replace a member")?)?;
+            hosts.follow(&members.section("Remove a member")?)?;
+            hosts.follow(&ManualPage::read("docs/operate/tls.md")?)?;
+            hosts.follow(&members.section("Move a member to another address")?)
         },
     )
 }
@@ -130,7 +129,7 @@ fn three_steps_give_a_secure_cluster_that_applications_use_and_follow() -> Resul
 #[tier(interop)]
 fn the_pages_about_backups_and_failures_hold() -> Result<()> {
     on_hosts("manual-failures", &[], |_, hosts, page| {
-        hosts.follow(&page.section("Start in three steps")?)?;
+        hosts.follow(&page.section("Create the cluster")?)?;
         hosts.follow(&ManualPage::read("docs/operate/backups.md")?)?;
         hosts.follow(&ManualPage::read("docs/operate/failures.md")?)
     })
@@ -139,15 +138,17 @@ fn the_pages_about_backups_and_failures_hold() -> Result<()> {
 #[tier(interop)]
 fn one_server_grows_to_three_and_serves_applications_without_users() -> Result<()> {
     on_hosts("manual-growth", &[&CURATOR], |scenario, hosts, page| {
-        let steps = page.section("Start in three steps")?.commands()?;
+        let steps = page.section("Create the cluster")?.commands()?;
         for step in steps.iter().take_while(|step| step.text != "orana cluster") {
             hosts.check(&PageCommand {
                 text: step.text.replace("a,b,c", "a").replace("a b c", "a"),
                 ..step.clone()
             })?;
         }
-        hosts.follow(&page.section("Grow from one server to three")?)?;
+        let members = ManualPage::read("docs/operate/members.md")?;
+        hosts.follow(&members.section("Grow from one server to three")?)?;
         hosts.follow(&ManualPage::read("docs/operate/users.md")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/anonymous-access.md")?)?;
 
         let mut curator = scenario.start_program(&hosts.on_workstation(&CURATOR), "curator", &["a:2181"])?;
         curator.wait_for("connected ", TIMEOUT)?;

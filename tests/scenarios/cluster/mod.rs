@@ -1,4 +1,4 @@
-//! Several members that are killed, frozen, cut off, replaced and restored.
+//! Several members that are killed, paused, isolated, replaced and restored.
 
 mod applications;
 mod applications_in_outage;
@@ -16,3 +16,4 @@ mod provisional;
 mod rebalancing;
 mod sessions;
 mod updates;
+mod upgrades;

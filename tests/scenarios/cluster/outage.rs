@@ -174,7 +174,7 @@ fn clients_are_not_sent_to_members_that_are_just_returning() {
             Ok(())
         })?;
         let is_served = connection.call(&HealthCheckRequest {}).is_ok();
-        ensure!(is_served || started.elapsed() >= MAX_WAIT, "the client was sent away");
+        ensure!(is_served || started.elapsed() >= MAX_WAIT, "the client was shed");
         Ok(())
     });
 }

@@ -1,4 +1,4 @@
-//! One member is cut off. A client that can reach the majority ends up there, whichever protocol it uses. The
+//! One member is isolated. A client that can reach the majority ends up there, whichever protocol it uses. The
 //! folder `provisional` has the registrations of those that cannot.
 
 use std::io::{Read, Write};
@@ -288,11 +288,11 @@ fn real_clients_follow_the_quorum() {
         let mut config = NacosConfigClient::start(scenario, &nacos_config_client::JAVA_3, "config", &nacos, &[])?;
         config.wait_until_ready()?;
         config.listen("shop.yaml", "G")?;
-        // The clients above choose their member. These ones start at the member that is cut off.
+        // The clients above choose their member. These ones start at the isolated member.
         let runtime = Runtime::new()?;
         let ports = cluster.ports[member];
         let mut watches = Vec::new();
-        // A client is sent away once, so its next address must be another member.
+        // A client is shed once, so its next address must be another member.
         let others = |port_of: fn(&ProtocolPorts) -> u16| {
             let others = cluster.ports.iter().filter(|other| other.http != ports.http);
             Vec::from_iter(others.map(|other| format!("{HOST}:{}", port_of(other)))).join(",")

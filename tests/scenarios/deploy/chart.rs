@@ -1,4 +1,4 @@
-//! The Helm chart, and `docs/operate/kubernetes.md`.
+//! The Helm chart, `docs/operate/kubernetes.md` and `docs/operate/kubernetes-operations.md`.
 
 use std::fs;
 
@@ -30,7 +30,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
             &[("backup-interval: 1h", "backup-interval: 5s")],
         )?;
 
-        page.run_through("Install", shell, &mut kubelet)?;
+        page.run_through("Install the chart", shell, &mut kubelet)?;
         let generated = generated_secrets(&api)?;
         check_selectors_and_ports(&api)?;
         shell.expect_rejection(
@@ -54,8 +54,10 @@ fn the_page_about_kubernetes_works() -> Result<()> {
 
         page.run_through("Scrape the metrics", shell, &mut kubelet)?;
         scrape_as_the_monitor_says(&api, &kubelet)?;
+        page.finish()?;
 
-        page.run_through("Upgrade, and change the members", shell, &mut kubelet)?;
+        let mut page = ManualPage::read("operate/kubernetes-operations.md", &[])?;
+        page.run_through("Upgrade or scale the cluster", shell, &mut kubelet)?;
         shell.expect_rejection(&format!("{UPGRADE} --set members=1"), "the cluster has 3 members")?;
         let log = scenario.dir().join("orana-0.log");
         let count_backups = || {
@@ -72,7 +74,7 @@ fn the_page_about_kubernetes_works() -> Result<()> {
         page.run_through("Restore a backup", shell, &mut kubelet)?;
         ensure!(scenario.dir().join("data-orana-2/restored").exists());
 
-        page.run_through("Uninstall", shell, &mut kubelet)?;
+        page.run_through("Uninstall the chart", shell, &mut kubelet)?;
         shell.run("helm install orana deploy/helm/orana -n orana -f values.yaml")?;
         ensure!(generated_secrets(&api)? == generated, "a Secret has changed");
 

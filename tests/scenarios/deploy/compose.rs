@@ -128,9 +128,11 @@ fn the_page_about_containers_works() -> Result<()> {
         shell.wait_for("ls ../data/backups/orana-*.backup")?;
         page.run_through("Back up and restore", &shell, &mut engine)?;
         ensure!(fs::exists(scenario.dir().join("data/restored"))?);
-        // The backup is that of the first start, before the page added the user.
+        // The backup is that of the first start, before the page added the service account.
         let users = shell.run("ORANA_PASSWORD=$(cat secrets/admin-password) orana users --user admin")?;
-        ensure!(users.contains("admin") && !users.contains("shop"), "{users}");
+        ensure!(users.contains("admin"), "{users}");
+        let accounts = shell.run("ORANA_PASSWORD=$(cat secrets/admin-password) orana service-accounts --user admin")?;
+        ensure!(!accounts.contains("shop"), "{accounts}");
         page.finish()
     })
 }

@@ -65,7 +65,7 @@ fn the_guide_about_deployments_works() -> Result<()> {
             &[("systemctl restart shop", "touch restarted")],
         )?;
 
-        page.run_through("In a script", shell, &mut kubelet)?;
+        page.run_through("Drain from a deployment script", shell, &mut kubelet)?;
         shell.run("rm restarted")?;
         ensure!(!is_listed(shell, "shop", "10.0.0.9:20880")?);
         let of_bank = "ORANA_TOKEN=$(cat shop-drain.token) sh restart.sh 10.0.0.8:80";
@@ -80,7 +80,7 @@ fn the_guide_about_deployments_works() -> Result<()> {
                 .context("still drained")
         })?;
 
-        page.run_through("In Kubernetes", shell, &mut kubelet)?;
+        page.run_through("Drain pods in Kubernetes", shell, &mut kubelet)?;
         check_hook(&api, &kubelet)?;
         page.finish()
     })

@@ -3,7 +3,6 @@
 use std::net::Ipv4Addr;
 
 use anyhow::{Result, ensure};
-use orana_tests::clients::admin_client::PASSWORD;
 
 use super::page::ReaderShell;
 
@@ -35,13 +34,16 @@ pub(super) fn check_anonymous_https_is_rejected(shell: &ReaderShell, address: Ip
     Ok(())
 }
 
-/// The pages create the user `shop`, and allow its password without TLS.
+/// The pages create the service account `shop`, and allow its token without TLS.
 pub(super) fn check_application_logs_in(shell: &ReaderShell, address: Ipv4Addr) -> Result<()> {
+    // The page has printed the first token, which only its reader has seen.
+    let token = shell.run("orana service-account rotate shop")?;
+    let token = token.trim();
     shell.run(&format!(
-        "orana services --registry zookeeper://shop:{PASSWORD}@{address}:2181"
+        "orana services --registry zookeeper://shop:{token}@{address}:2181"
     ))?;
-    shell.run(&format!("curl -fsS http://shop:{PASSWORD}@{address}:8761/eureka/apps"))?;
-    let form = format!("username=shop&password={PASSWORD}");
+    shell.run(&format!("curl -fsS http://shop:{token}@{address}:8761/eureka/apps"))?;
+    let form = format!("username=shop&password={token}");
     shell.run(&format!(
         "curl -fsS -d '{form}' http://{address}:8848/nacos/v1/auth/login"
     ))?;

@@ -1,5 +1,5 @@
-//! "Import an existing project" in `docs/guides/spring-cloud-alibaba.md`: a gateway and two services get all their
-//! configs from one SQL dump, and follow edits in the console.
+//! `docs/guides/import-nacos-project.md`: a gateway and two services get all their configs from one SQL dump, and
+//! follow edits in the console.
 
 use std::fs;
 
@@ -11,26 +11,25 @@ use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 
-use super::alibaba::PAGE;
 use super::application::{ALIBABA, GATEWAY, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 
 #[tier(interop)]
 fn a_gateway_and_two_services_start_from_a_dump_and_follow_the_console() {
     run_scenario("guide-alibaba-project", 3, |scenario| {
-        let section = ManualPage::read(PAGE)?.section("Import an existing project")?;
+        let page = ManualPage::read("docs/guides/import-nacos-project.md")?;
         let mut reader = GuideReader::with_settings(scenario, &[("dev", "true")])?;
         fs::write(
             reader.shell.directory().join("nacos.sql"),
             include_str!("alibaba_project.sql"),
         )?;
-        let commands = section.commands()?;
+        let commands = page.commands()?;
         let [import, call_orders, call_stock, call_orders_again] = &commands[..] else {
             anyhow::bail!("the guide has other commands than this scenario expects");
         };
         reader.shell.run(import)?;
 
-        let settings = section.block("yaml")?;
+        let settings = page.block("yaml")?;
         let mut applications = Vec::new();
         // The gateway comes last, so that `127.0.0.1:8080` on the page stands for its port.
         for (name, program, main_class) in [

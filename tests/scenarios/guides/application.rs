@@ -3,7 +3,6 @@
 use std::fs;
 
 use anyhow::Result;
-use orana_tests::clients::admin_client::PASSWORD;
 use orana_tests::{InteropProcess, InteropProgram, JavaProgram};
 
 use super::reader::{GuideReader, WAIT_TIMEOUT};
@@ -109,7 +108,12 @@ impl GuideApplication {
         let mut command = self.program.command(&home)?;
         command.args(&self.arguments).current_dir(&home);
         command.env("JAVA_TOOL_OPTIONS", reader.shell.localize(&self.jvm_options.join(" ")));
-        command.env("REGISTRY_PASSWORD", PASSWORD);
+        // A page with several applications exports a token for each, such as `SHOP_TOKEN` for `shop-nacos`.
+        let application = name.split('-').next().unwrap_or(name);
+        let own_token = reader.shell.variable(&format!("{}_TOKEN", application.to_uppercase()));
+        if let Some(token) = own_token.or(reader.shell.variable("REGISTRY_PASSWORD")) {
+            command.env("REGISTRY_PASSWORD", token);
+        }
         let mut process = InteropProcess::start(command, name, reader.log(name))?;
         process.wait_for("READY", WAIT_TIMEOUT * 2)?;
         Ok(process)

@@ -1,4 +1,4 @@
-//! `docs/guides/canary-releases.md`.
+//! `docs/guides/canary-releases.md` and `docs/guides/canary-deployments.md`.
 
 use anyhow::{Result, ensure};
 use orana_tests::manual::manual_page::ManualPage;
@@ -9,7 +9,8 @@ use super::application::{ALIBABA, DUBBO, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 use super::{alibaba, dubbo};
 
-const PAGE: &str = "docs/guides/canary-releases.md";
+const CONFIG_PAGE: &str = "docs/guides/canary-releases.md";
+const TRAFFIC_PAGE: &str = "docs/guides/canary-deployments.md";
 
 /// How many of 100 calls of `url` have `response` in their answer. All must succeed.
 fn count_responses(reader: &mut GuideReader<'_>, url: &str, response: &str) -> Result<usize> {
@@ -29,26 +30,26 @@ fn wait_for_small_share(reader: &mut GuideReader<'_>, url: &str, response: &str)
 #[tier(interop)]
 fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
     run_scenario("guide-canary-spring", 2, |scenario| {
-        let page = ManualPage::read(PAGE)?;
+        let page = ManualPage::read(CONFIG_PAGE)?;
         let guide = ManualPage::read(alibaba::PAGE)?;
         let application = guide.section("Write the application")?;
-        let weights = page.section("A new version of a Spring Cloud application")?;
+        let weights = ManualPage::read(TRAFFIC_PAGE)?.section("Spring Cloud applications")?;
         let mut reader = GuideReader::with_server(scenario)?;
-        reader.shell.run_all(&guide.section("Publish its configuration")?)?;
+        reader.shell.run_all(&guide.section("Publish the config")?)?;
         let _first = GuideApplication::shop(&mut reader, ALIBABA, "10.0.0.5")?
             .settings(application.block("yaml")?)
             .settings(weights.block("yaml")?)
             .start(&reader, "first")?;
         let _canary = GuideApplication::shop(&mut reader, ALIBABA, "10.0.0.6")?
             .settings(application.block("yaml")?)
-            .jvm_options(page.section("By label")?.block("text")?)
+            .jvm_options(page.section("Select instances by label")?.block("text")?)
             .start(&reader, "canary")?;
         eventually(WAIT_TIMEOUT, || {
             let listeners = reader.run_line("orana config listeners shop.yaml")?;
             ensure!(listeners.contains("10.0.0.6"), "{listeners}");
             Ok(())
         })?;
-        reader.shell.run_all(&page.section("A new configuration")?)?;
+        reader.shell.run_all(&page)?;
 
         reader.shell.run_all(&weights)?;
         // The answers of the two instances must differ.
@@ -60,10 +61,10 @@ fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
 #[tier(interop)]
 fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
     run_scenario("guide-canary-dubbo", 3, |scenario| {
-        let page = ManualPage::read(PAGE)?;
+        let page = ManualPage::read(TRAFFIC_PAGE)?;
         let guide = ManualPage::read(dubbo::PAGE)?;
-        let by_tag = page.section("Only calls with a tag")?;
-        let by_caller = page.section("All calls of one application")?;
+        let by_tag = page.section("Route tagged calls")?;
+        let by_caller = page.section("Route calls from one application")?;
         let provider = |reader: &mut GuideReader<'_>, host: &str, port: u16| -> Result<GuideApplication> {
             let stock = GuideApplication::stock(reader, DUBBO, host, port)?;
             let stock = stock.settings(guide.section("Write the provider")?.block("yaml")?);
@@ -90,7 +91,7 @@ fn a_new_dubbo_provider_gets_calls_by_tag_by_caller_and_by_share() {
             Ok(())
         })?;
 
-        for command in page.section("A share of all calls")?.commands()? {
+        for command in page.section("Route a percentage of calls")?.commands()? {
             reader.shell.run(&command)?;
             if command.text.starts_with("orana explain") {
                 wait_for_small_share(&mut reader, "127.0.0.1:8080/tea", "port 20881")?;

@@ -1,4 +1,4 @@
-//! `docs/guides/dubbo-java.md`.
+//! `docs/guides/dubbo-java.md`, and its section of `docs/guides/secured-cluster.md`.
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::manual::manual_page::ManualPage;
@@ -8,6 +8,7 @@ use super::application::{DUBBO, DUBBO_27, GuideApplication};
 use super::reader::{GuideReader, WAIT_TIMEOUT};
 
 pub(super) const PAGE: &str = "docs/guides/dubbo-java.md";
+const SECURED_PAGE: &str = "docs/guides/secured-cluster.md";
 
 fn provider(reader: &mut GuideReader<'_>, page: &ManualPage, program: JavaProgram) -> Result<GuideApplication> {
     let stock = GuideApplication::stock(reader, program, "10.0.0.5", 20880)?;
@@ -31,8 +32,8 @@ fn call_and_set_a_rule(
 ) -> Result<InteropProcess> {
     let stock = provider(reader, page, program)?.start(reader, "stock")?;
     let _shop = consumer(reader, page, program)?.start(reader, "shop")?;
-    reader.shell.run_all(&page.section("Run them")?)?;
-    reader.shell.run_all(&page.section("Set a first rule")?)?;
+    reader.shell.run_all(&page.section("Run the applications")?)?;
+    reader.shell.run_all(&page.section("Change a timeout with a rule")?)?;
     Ok(stock)
 }
 
@@ -45,7 +46,7 @@ fn consumers_with_both_addresses_call_the_provider_and_obey_the_rule() {
         let _shop = consumer(&mut reader, &page, DUBBO)?
             .settings(page.section("Use `nacos://`")?.block("yaml")?)
             .start(&reader, "shop-nacos")?;
-        let commands = page.section("Set a first rule")?.commands()?;
+        let commands = page.section("Change a timeout with a rule")?.commands()?;
         reader.shell.run(commands.last().context("the slow call")?)?;
         let consumers = reader.run_line("orana service consumers com.example.api.StockService")?;
         ensure!(consumers.contains("nacos"), "{consumers}");
@@ -65,17 +66,19 @@ fn the_same_applications_run_with_dubbo_27() {
 fn provider_and_consumer_log_in_at_a_secured_cluster_with_both_addresses() {
     run_scenario("guide-dubbo-secured", 2, |scenario| {
         let page = ManualPage::read(PAGE)?;
+        let secured = ManualPage::read(SECURED_PAGE)?.section("Connect a Dubbo application")?;
         let mut reader = GuideReader::with_secured_cluster(scenario)?;
-        reader.shell.run_all(&page.section("Connect to a secured cluster")?)?;
+        reader.shell.run_all(&secured)?;
         for scheme in ["nacos", "zookeeper"] {
-            let section = page.section(&format!("With `{scheme}://`"))?;
+            let section = secured.section(&format!("Dubbo with `{scheme}://`"))?;
             let secure = |application: GuideApplication| -> Result<GuideApplication> {
                 let application = application.settings(section.block("yaml")?);
                 Ok(application.jvm_options(section.block("text")?))
             };
             let mut stock = secure(provider(&mut reader, &page, DUBBO)?)?.start(&reader, &format!("stock-{scheme}"))?;
             let _shop = secure(consumer(&mut reader, &page, DUBBO)?)?.start(&reader, &format!("shop-{scheme}"))?;
-            reader.shell.run(&page.section("Run them")?.commands()?[0])?;
+            let commands = page.section("Run the applications")?.commands()?;
+            reader.shell.run(&commands[0])?;
             let providers = reader.run_line("orana instance list com.example.api.StockService")?;
             ensure!(providers.contains(scheme), "{providers}");
             stock.stop(WAIT_TIMEOUT)?;

@@ -1,4 +1,4 @@
-//! `docs/guides/http.md`.
+//! `docs/guides/http.md`, its section of `docs/guides/secured-cluster.md`, and `docs/reference/http-clients.md`.
 
 use anyhow::{Context, ensure};
 use orana_tests::manual::manual_page::ManualPage;
@@ -12,7 +12,7 @@ const PAGE: &str = "docs/guides/http.md";
 fn a_command_keeps_a_program_registered() {
     run_scenario("guide-http-command", 0, |scenario| {
         let commands = ManualPage::read(PAGE)?
-            .section("Without a change of your program")?
+            .section("Register without changing your code")?
             .commands()?;
         let (register, questions) = commands.split_first().context("a command")?;
         let mut reader = GuideReader::with_server(scenario)?;
@@ -31,19 +31,18 @@ fn a_command_keeps_a_program_registered() {
 fn the_requests_work_in_their_order() {
     run_scenario("guide-http", 0, |scenario| {
         let page = ManualPage::read(PAGE)?;
+        let reference = ManualPage::read("docs/reference/http-clients.md")?;
         let mut reader = GuideReader::with_server(scenario)?;
-        for heading in ["From your program", "For larger programs", "Errors"] {
-            reader.shell.run_all(&page.section(heading)?)?;
-        }
-        Ok(())
+        reader.shell.run_all(&page.section("Use the API from your code")?)?;
+        reader.shell.run_all(&reference)
     });
 }
 
 #[tier(interop)]
 fn a_token_opens_a_secured_cluster() {
     run_scenario("guide-http-secured", 0, |scenario| {
-        let page = ManualPage::read(PAGE)?;
+        let page = ManualPage::read("docs/guides/secured-cluster.md")?;
         let mut reader = GuideReader::with_secured_cluster(scenario)?;
-        reader.shell.run_all(&page.section("Connect to a secured cluster")?)
+        reader.shell.run_all(&page.section("Connect over HTTP")?)
     });
 }

@@ -9,6 +9,7 @@ mod demo;
 mod dubbo;
 mod http;
 mod netflix;
+mod quick_start;
 mod reader;
 mod sdk;
 mod sources;

@@ -97,9 +97,6 @@ impl<'s> GuideReader<'s> {
         })?;
         let login = format!("ORANA_PASSWORD={PASSWORD} orana login a:7710 --ca ca.pem --user ada");
         run_line(&mut shell, &login)?;
-        for variable in ["REGISTRY_PASSWORD", "SHOP_PASSWORD", "STOCK_PASSWORD"] {
-            shell.set_variable(variable, PASSWORD);
-        }
         Ok(GuideReader {
             scenario,
             shell,
@@ -117,7 +114,7 @@ impl<'s> GuideReader<'s> {
         LogFile::new(self.scenario.dir().join(format!("{name}.log")))
     }
 
-    /// The rights that a page gives must cover all that its applications ask for. They would log errors otherwise.
+    /// The permissions that a page gives must cover all that its applications ask for. They would log errors otherwise.
     pub(super) fn ensure_no_rejection(&mut self) -> Result<()> {
         let audit = self.run_line("orana audit")?;
         ensure!(!audit.contains("rejected"), "{audit}");

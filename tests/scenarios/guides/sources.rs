@@ -33,7 +33,7 @@ fn the_guides_show_the_dependencies_and_classes_of_their_peers() -> Result<()> {
         ("spring-cloud-alibaba", &["alibaba"][..]),
         ("spring-cloud-netflix", &["netflix"]),
         ("dubbo-java", &["dubbo", "dubbo27"]),
-        ("canary-releases", &["dubbo"]),
+        ("canary-deployments", &["dubbo"]),
     ] {
         let page = ManualPage::read(&format!("docs/guides/{page}.md"))?;
         let mut sources = String::new();

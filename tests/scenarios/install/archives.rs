@@ -50,7 +50,7 @@ impl<'a> SmokeTest<'a> {
         command
     }
 
-    /// Runs a command against the server. TLS runs the assembly code for the processor.
+    /// Runs a command against the server. TLS runs the assembly code for the architecture.
     fn ask(&self, line: &str) -> Result<String> {
         let server = format!("https://127.0.0.1:{}", self.http);
         output_of(&mut self.command(&format!("{line} --server {server} --ca tls/127.0.0.1/ca.pem")))
@@ -104,8 +104,8 @@ impl<'a> SmokeTest<'a> {
 }
 
 /// The files of glibc 2.17 that `cargo xtask nightly packages` installs.
-fn old_system(package: &str, processor: &str) -> Result<PathBuf> {
-    let root = paths::target().join(format!("tools/{package}/{processor}-conda-linux-gnu/sysroot"));
+fn old_system(package: &str, architecture: &str) -> Result<PathBuf> {
+    let root = paths::target().join(format!("tools/{package}/{architecture}-conda-linux-gnu/sysroot"));
     ensure!(
         root.exists(),
         "no {}; run `cargo xtask nightly packages`",

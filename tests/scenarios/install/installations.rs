@@ -110,8 +110,8 @@ fn the_rpm_is_installed_started_upgraded_and_removed() {
             r#"printf '#!/bin/sh\nexec /usr/bin/rpm --nodeps "$@"\n' >/usr/local/bin/rpm; chmod +x /usr/local/bin/rpm"#,
         )?;
         let sections = Sections {
-            install: "RHEL and its relatives",
-            upgrade: "RHEL and its relatives",
+            install: "RHEL and compatible distributions",
+            upgrade: "RHEL and compatible distributions",
             remove: "Remove the rpm",
         };
         follow_the_page(&machine, &sections)
@@ -124,9 +124,9 @@ fn the_archive_is_installed_started_upgraded_and_removed() {
         let machine = SystemdMachine::boot(scenario, &release_files::directory()?)?;
         machine.follow(&ManualPage::read(PAGE)?.section("Try it without installing")?)?;
         let sections = Sections {
-            install: "Any other Linux",
-            upgrade: "Upgrade the files of the archive",
-            remove: "Remove the files of the archive",
+            install: "Other Linux distributions",
+            upgrade: "Upgrade an archive installation",
+            remove: "Remove an archive installation",
         };
         follow_the_page(&machine, &sections)
     });
@@ -144,11 +144,11 @@ fn lintian_accepts_each_deb() -> Result<()> {
 
 #[tier(packages)]
 fn each_rpm_names_its_processor_its_settings_and_the_oldest_glibc() -> Result<()> {
-    for processor in ["x86_64", "aarch64"] {
-        let package = release_files::find(&format!(".{processor}.rpm"))?;
+    for architecture in ["x86_64", "aarch64"] {
+        let package = release_files::find(&format!(".{architecture}.rpm"))?;
         let query = |option: &str| output_of(Command::new("rpm").args(["-qp", option]).arg(&package));
         let version = VERSION.replace('-', "~");
-        ensure!(query("--queryformat=%{NEVRA}")? == format!("orana-{version}-1.{processor}"));
+        ensure!(query("--queryformat=%{NEVRA}")? == format!("orana-{version}-1.{architecture}"));
         ensure!(query("--configfiles")? == "/etc/orana/orana.toml\n");
         let needs = query("--requires")?;
         ensure!(needs.contains("libc.so.6(GLIBC_2.17)"), "{needs}");

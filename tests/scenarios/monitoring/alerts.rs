@@ -6,12 +6,14 @@ use anyhow::ensure;
 use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::{run_scenario, tier};
 
-use super::fixture::{PAGE, shipped_file, shipped_files};
+use super::fixture::{shipped_file, shipped_files};
+
+const PAGE: &str = "docs/operate/alerts.md";
 
 #[tier(basic)]
 fn each_alert_links_to_its_section_and_has_a_test() {
     run_scenario("alerts-manual", 0, |_| {
-        let page = ManualPage::read(PAGE)?.section("Alerts")?;
+        let page = ManualPage::read(PAGE)?;
         let tests = shipped_file("alerts.test.yml")?;
         let rules = shipped_file("alerts.yml")?;
         let rules: Vec<_> = rules.split("- alert: ").skip(1).collect();

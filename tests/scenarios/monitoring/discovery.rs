@@ -15,7 +15,7 @@ use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::{Acl, ClientRequest};
 use serde_json::{Value, json};
 
-use super::fixture::{PAGE, PrometheusServer, SecuredCluster, TIMEOUT};
+use super::fixture::{PrometheusServer, SecuredCluster, TIMEOUT};
 
 /// Registers an instance that needs no beats for an hour.
 fn register_in_nacos(ports: ProtocolPorts, fields: &[(&str, &str)], mut metadata: Value) -> Result<()> {
@@ -219,7 +219,7 @@ fn prometheus_finds_and_reads_applications_with_the_jobs_of_the_manual() {
         let directory = scenario.dir().join("prometheus");
         let mut config = server.configure_prometheus(&directory)?;
         // The jobs continue the list at the end of the file.
-        for job in ManualPage::read(PAGE)?.blocks("yaml") {
+        for job in ManualPage::read("docs/operate/prometheus-discovery.md")?.blocks("yaml") {
             let job = job.replace("a:7710", &format!("localhost:{}", ports.http));
             let job = job.replace("a:8848", &format!("localhost:{}", ports.nacos));
             config.extend(job.replace("15s", "2s").lines().map(|line| format!("  {line}\n")));

@@ -18,7 +18,7 @@ use orana_tests::{InteropProcess, TestScenario};
 use orana_tls::{CertificateRequest, create_certificates};
 use serde_json::Value;
 
-pub(super) const PAGE: &str = "docs/operate/monitoring.md";
+const PAGE: &str = "docs/operate/monitoring.md";
 pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The directory with the files that users get.
@@ -86,7 +86,7 @@ impl SecuredCluster {
         fs::write(directory.join("prometheus.yml"), &config)?;
         fs::write(directory.join("alerts.yml"), shipped_file("alerts.yml")?)?;
         fs::copy(&self.ca, directory.join("orana-ca.pem"))?;
-        shell.run_all(&ManualPage::read(PAGE)?.section("Let Prometheus read the metrics")?)?;
+        shell.run_all(&ManualPage::read(PAGE)?.section("Scrape the members")?)?;
         Ok(config)
     }
 }

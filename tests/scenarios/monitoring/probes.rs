@@ -57,7 +57,7 @@ const STATES_OF_NACOS: [&str; 3] = [
     "/nacos/v3/admin/core/state",
 ];
 
-/// Whether a client without rights gets an answer at this path of Nacos.
+/// Whether a client without permissions gets an answer at this path of Nacos.
 pub(crate) fn is_open_to_probes(path: &str) -> bool {
     STATES_OF_NACOS.contains(&path) || OF_NACOS.iter().any(|(known, _)| *known == path)
 }

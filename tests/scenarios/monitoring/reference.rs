@@ -119,11 +119,16 @@ fn the_reference_has_the_metrics_of_the_server() {
 fn alerts_and_dashboard_name_only_metrics_that_exist() {
     run_scenario("metrics-names", 0, |scenario| {
         let families = served_metrics(scenario)?;
+        let server = SecuredCluster::start(scenario, "services", 1)?;
+        let of_services = server.root.get("prometheus/services")?.to_string();
+        let labels = ["orana_namespace", "orana_group", "orana_service", "orana_application"];
         for file in ["alerts.yml", "alerts.test.yml", "dashboard.json"] {
             let text = shipped_file(file)?;
             let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
             for name in words.filter(|word| word.starts_with("orana_") || word.starts_with("process_")) {
-                let exists = families.iter().any(|family| family.sample_names.contains(name));
+                let exists = families.iter().any(|family| family.sample_names.contains(name))
+                    || of_services.contains(&format!("# TYPE {name} "))
+                    || labels.contains(&name);
                 ensure!(exists, "{file} names `{name}`, which the server does not have");
             }
         }

@@ -54,10 +54,11 @@ fn describe_clients(operator: &ProtocolClients, namespace: Option<&str>) -> Resu
     let mut lines = Vec::new();
     for client in list.clients {
         let details = operator.operate(&GetClient {
-            id: client.id,
+            id: client.id.clone(),
             ..GetClient::default()
         })?;
-        let uses = details.uses.iter().map(|used| {
+        let own = details.uses.iter().filter(|used| used.connection == client.id);
+        let uses = own.map(|used| {
             let state = used.state.map(|state| state.to_string()).unwrap_or_default();
             format!("{} {} {state}", used.kind, used.name).trim().to_owned()
         });

@@ -95,7 +95,7 @@ fn check_accounts(browser: &mut Browser) -> Result<()> {
     let user = [("name", "bob"), ("password", "short")];
     browser
         .submit("/access/new-user", "confirm", &user)?
-        .shows(&["The password must be 8 to 1,024 bytes"])?;
+        .shows(&["The password must have at least 8 characters"])?;
     browser.submit("/access/new-user", "confirm", &[user[0], ("password", PASSWORD)])?;
     let permissions = [("role", "operator"), ("scopes", "namespace:dev")];
     browser

@@ -343,7 +343,7 @@ fn a_node_is_still_followed_after_a_lost_connection() {
                 Ok(())
             })
         };
-        // The journal is not saved after each of two changes in a row.
+        // The checkpoint is not saved after each of two changes in a row.
         change("second")?;
         change("third")?;
         proxy.cut();

@@ -189,7 +189,7 @@ fn several_addresses_are_evaluated_together() {
 
 #[tier(basic)]
 fn an_operator_of_one_namespace_changes_only_its_instances() {
-    with_shops("instances-rights", |shops| {
+    with_shops("instances-permissions", |shops| {
         let database = json!({"address": "127.0.0.1:3", "check": {"type": "none"}});
         shops.api.expect(201, "POST /v1/services/shop/instances", &database)?;
         let admin = shops.api.set_up(&shops.data)?;

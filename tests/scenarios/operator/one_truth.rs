@@ -98,7 +98,7 @@ fn an_undo_restores_the_whole_version_of_any_size() {
             ensure_fields(&api.get(&path)?, json!({"bytes": large.len(), "description": "d"}))?;
             ensure_fields(&api.get(&format!("{path}/versions/1"))?, first)?;
             let changes = json!({"changes": [{"action": "undo", "namespaces": [namespace]}]});
-            ensure_fields(&api.get(&format!("changes?namespace={namespace}"))?, changes)?;
+            ensure_fields(&api.get(&format!("changes?namespace={namespace}&size=1"))?, changes)?;
         }
         let creator = api.with("If-None-Match: *");
         creator.expect(201, "PUT /v1/configs/dev/G/largest", "x".repeat(10 << 20))?;

@@ -282,7 +282,7 @@ async fn wait_for_value(
     let wait = async {
         let mut value = subscription.current();
         while !holds(&value) {
-            value = subscription.changed().await.context("the centre was closed")?;
+            value = subscription.changed().await.context("the center was closed")?;
         }
         Ok(value)
     };

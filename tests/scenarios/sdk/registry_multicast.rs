@@ -238,7 +238,7 @@ impl RegistryTestClient for GroupMember {
 
 fn check_both_directions(scenario: &TestScenario, dubbo: DubboRelease) -> Result<()> {
     let rust_program = BuiltBinary(PathBuf::from(env!("CARGO_BIN_EXE_sdk-drill")));
-    let java = DubboApplication::new(scenario, dubbo, GROUP).argument("centres=off");
+    let java = DubboApplication::new(scenario, dubbo, GROUP).argument("centers=off");
     let rust = DubboApplication::from_program(
         scenario,
         &rust_program,
@@ -463,7 +463,7 @@ impl<'d> RemoteDubbo<'d> {
             role.to_owned(),
             format!("registry={GROUP}"),
             format!("name={name}"),
-            "centres=off".to_owned(),
+            "centers=off".to_owned(),
             "host=10.91.0.2".to_owned(),
         ];
         arguments.extend_from_slice(more);

@@ -75,7 +75,8 @@ impl RunningProgram {
     /// Registers a plain instance of `web`.
     fn register_instance(&mut self, registry: &ServiceUrl, host: &str) -> Result<()> {
         let instance = ServiceInstance::new("web", host, 8080);
-        let registered = PlainServices::register(std::slice::from_ref(registry), &instance);
+        let services = PlainServices::default();
+        let registered = services.register(std::slice::from_ref(registry), &instance);
         self.instances.push(self.runtime.block_on(registered)?);
         Ok(())
     }

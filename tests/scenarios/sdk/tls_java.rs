@@ -133,7 +133,7 @@ fn we_call_java_with_tls_and_each_wrong_setting_has_its_error() {
             }
 
             if case.is_mutual {
-                let section = page.page.section("Try a provider from the command line")?;
+                let section = page.page.section("Test a provider from the command line")?;
                 let mut shell = PageShell::new(page.shell.directory())?;
                 shell.replace("10.0.0.5:20880", &url);
                 shell.replace("com.example.api.Stock", "org.example.peer.Greeter");

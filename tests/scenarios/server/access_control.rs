@@ -1,4 +1,4 @@
-//! No route and no operation answers a client without rights.
+//! No route and no operation answers a client without permissions.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -112,7 +112,13 @@ fn every_http_route_needs_its_role() {
             }
         }
         ensure!(
-            public.iter().eq(["/v1/problems/{kind}", "/v1/session", "/v1/setup"]),
+            public.iter().eq([
+                "/v1/problems/{kind}",
+                "/v1/session",
+                "/v1/session/oidc",
+                "/v1/session/oidc/callback",
+                "/v1/setup"
+            ]),
             "{public:?}"
         );
         closed.retain(|path| !public.contains(path));

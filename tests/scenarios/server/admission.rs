@@ -317,7 +317,8 @@ fn unread_responses_cost_their_client_the_connection() {
         let query = message("ConfigQueryRequest", r#"{"dataId":"d","group":"g"}"#);
         let mut readers = Vec::new();
         for _ in 0..6 {
-            let mut reader = server.greet(TestedPort::NacosGrpc, 3)?;
+            // On a slow host, the requests above overload the server, which then sheds new gRPC connections.
+            let mut reader = eventually(TIMEOUT, || server.greet(TestedPort::NacosGrpc, 3))?;
             reader.send(&http2_data(1, &message("ConnectionSetupRequest", "{}"), false));
             readers.push(reader);
         }

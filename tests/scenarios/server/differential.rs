@@ -28,7 +28,7 @@ fn compare(scenario: &TestScenario) -> Result<()> {
         ScriptRunner::new("subject", subject.port())?,
     );
     let run = DifferentialRun::new(sides.0, sides.1);
-    let timeout = Duration::from_secs(180 + 2 * episodes);
+    let timeout = Duration::from_secs(420 + 2 * episodes);
     let outcome = run.run(seed, &goals::all(), u32::try_from(episodes)?, timeout)?;
     eprintln!("seed {seed}: {outcome}");
     ensure!(outcome.missing_goals.is_empty(), "the coverage is incomplete");

@@ -1,4 +1,4 @@
-//! One server and its protocols, request by request: sessions, rights, hostile clients, disks and restarts.
+//! One server and its protocols, request by request: sessions, permissions, hostile clients, disks and restarts.
 
 mod access_control;
 mod admission;
@@ -24,5 +24,6 @@ mod permissions;
 mod proxies;
 mod real_proxies;
 mod simple_registry_clients;
+mod single_sign_on;
 mod slow_clients;
 mod trusted_lists;

@@ -64,9 +64,9 @@ fn configs_and_rules_are_compared_and_cloned_between_sites() {
         expect(shell, all, &["…", "error: nothing was written, …"])?;
         ensure!(text(&west, "public", "DEFAULT_GROUP", "cart.yaml").is_err());
 
-        let page = ManualPage::read("docs/operate/sites.md")?;
-        shell.run_all(&page.section("Compare")?)?;
-        shell.run_all(&page.section("Copy")?)?;
+        let page = ManualPage::read("docs/operate/site-configs.md")?;
+        shell.run_all(&page.section("Compare configs")?)?;
+        shell.run_all(&page.section("Copy configs")?)?;
         let config = ConfigPath::new("public", "DEFAULT_GROUP", "shop.yaml");
         let cloned = west.operate(&GetConfig { config })?;
         ensure!(cloned.content == "timeout: 5s\n" && cloned.summary.current.attributes.description == "from east");

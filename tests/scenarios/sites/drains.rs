@@ -319,9 +319,9 @@ fn a_whole_site_is_drained_for_maintenance() {
         let mut shell = PageShell::new(&scenario.dir().join("operator"))?;
         shell.set_variable("ORANA_SERVER", east.url());
         shell.set_variable("ORANA_TOKEN", &east.admin_token);
-        let page = ManualPage::read("docs/operate/sites.md")?;
+        let page = ManualPage::read("docs/operate/site-drains.md")?;
         shell.run_all(&page.section("Drain an instance")?)?;
-        shell.run_all(&page.section("Empty a site for maintenance")?)?;
+        shell.run_all(&page.section("Drain a whole site")?)?;
         wait_for_callable(&east, "shop", &[IN_EAST])?;
 
         ensure_rejected(&east, "drain --site west", "belongs to the site `east`")?;

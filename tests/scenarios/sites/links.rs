@@ -1,4 +1,4 @@
-//! Links between sites: what travels, restarts, cuts, limits, TLS, and the rights of a link.
+//! Links between sites: what travels, restarts, cuts, limits, TLS, and the permissions of a link.
 
 use std::time::Duration;
 
@@ -138,7 +138,7 @@ fn a_link_survives_restarts_and_changes_of_leader() {
         east.operate(&AddSite {
             name: "west".to_owned(),
             urls: ports.map(|ports| format!("http://127.0.0.1:{}", ports.http)).collect(),
-            token: Some(add_token(&west, "east", "reader", &[])?),
+            token: Some(add_token(&west, "east", "reader", &[])?.into()),
             ..AddSite::default()
         })?;
         wait_for_ports(&east, "shop", &[1])?;
@@ -439,7 +439,7 @@ fn the_follower_keeps_a_key_that_reads_only_the_offer_and_ends_with_its_token() 
         let added = east.operate(&AddSite {
             name: "west".to_owned(),
             urls: vec![west.url()],
-            token: Some(token.clone()),
+            token: Some(token.as_str().into()),
             ..AddSite::default()
         })?;
         ensure!(added.warnings.concat().contains("can also write"), "{added:?}");

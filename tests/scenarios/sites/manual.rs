@@ -1,4 +1,4 @@
-//! Follows `docs/operate/sites.md` word for word, on two hosts with TLS and users.
+//! Follows `docs/operate/sites.md` and the other pages about sites word for word, on two hosts with TLS and users.
 
 use anyhow::Result;
 use orana_tests::host::network;
@@ -41,7 +41,13 @@ fn each_command_of_the_page_holds() -> Result<()> {
                 &format!("echo '{text}' > {key} && orana config put {key} --file {key} --yes"),
             )?;
         }
-        hosts.follow(&ManualPage::read("docs/operate/sites.md")?)
+        let page = ManualPage::read("docs/operate/sites.md")?;
+        hosts.follow(&page.section("Link two sites")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/site-failover.md")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/site-drains.md")?)?;
+        hosts.follow(&ManualPage::read("docs/operate/site-configs.md")?)?;
+        hosts.follow(&page.section("Handle a link outage")?)?;
+        hosts.follow(&page.section("Remove a link")?)
     });
     Ok(())
 }

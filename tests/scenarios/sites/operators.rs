@@ -106,7 +106,7 @@ fn the_policy_of_a_service_decides_its_lists_and_is_audited() {
 
 #[tier(basic)]
 fn a_policy_needs_an_operator_of_its_service_and_names_its_namespace() {
-    run_with_two_sites("site-policy-rights", |sites| {
+    run_with_two_sites("site-policy-permissions", |sites| {
         let shop = TestService::application("shop");
         let mail = TestService::application("mail");
         sites.register_remote(&shop, Channel::Http)?;

@@ -1,6 +1,7 @@
 //! Starts the Java applications. Each one gets a host with a new address, like a pod, and knows only the proxy.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
+use std::path::Path;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use crate::clients::admin_client::PASSWORD;
 use crate::host::network::{NetworkHost, ProgramOnHost};
 use crate::host::paths;
 use crate::interop::{dubbo::DubboRelease, nacos_config_client};
+use crate::sdk::programs::BuiltBinary;
 use crate::{InteropProcess, InteropProgram, JavaProgram, TestScenario};
 
 /// The config that the listener watches. Its content is a version number.
@@ -29,6 +31,16 @@ const FIRST_PORT: u16 = 20_001;
 const SPRING: JavaProgram = JavaProgram {
     project: "springcalls",
     main: "org.orana.interop.SpringCalls",
+    with_sources_of: &[],
+};
+const SLOW_STARTER: JavaProgram = JavaProgram {
+    project: "springactuator",
+    main: "org.orana.interop.SlowStarter",
+    with_sources_of: &[],
+};
+const GATEWAY: JavaProgram = JavaProgram {
+    project: "gateway",
+    main: "org.orana.interop.GatewayApplication",
     with_sources_of: &[],
 };
 const CURATOR: JavaProgram = JavaProgram {
@@ -63,6 +75,18 @@ pub fn build_programs() -> Result<()> {
     Ok(())
 }
 
+/// Like [`build_programs`], for the applications of [`releases`](super::releases) and
+/// [`rust_service`](super::rust_service).
+///
+/// # Errors
+/// If Maven fails.
+pub fn build_release_programs() -> Result<()> {
+    for program in [&SPRING, &SLOW_STARTER, &GATEWAY] {
+        program.command(&paths::target())?;
+    }
+    BuiltBinary::example("config").map(drop)
+}
+
 impl<'s> Launcher<'s> {
     /// Creates the accounts of the applications.
     pub(super) fn new(scenario: &'s TestScenario, cli: &OperatorCli) -> Result<Launcher<'s>> {
@@ -77,13 +101,65 @@ impl<'s> Launcher<'s> {
     }
 
     pub(super) fn start_provider(&self, stack: Stack) -> Result<Application> {
+        self.start_named_provider(stack, &stack.to_string())
+    }
+
+    /// A service in Nacos that answers `GET /port` with its port.
+    pub(super) fn start_spring_service(&self, name: &str) -> Result<Application> {
+        self.start_named_provider(Stack::Alibaba, name)
+    }
+
+    fn start_named_provider(&self, stack: Stack, name: &str) -> Result<Application> {
         self.start(program_of(stack), &format!("{stack}-provider"), |address| {
             let role = [
                 "provider".to_owned(),
-                format!("name={stack}"),
+                format!("name={name}"),
                 format!("port={}", address.port()),
             ];
             [role.into(), settings_of(stack, *address.ip())].concat()
+        })
+    }
+
+    /// Spring Cloud Gateway, which finds `service` in Nacos and sends it all requests.
+    pub(super) fn start_gateway(&self, service: &str) -> Result<Application> {
+        self.start(&GATEWAY, "gateway", |address| {
+            let route = "--spring.cloud.gateway.server.webflux.routes[0]";
+            vec![
+                "--spring.application.name=gateway".to_owned(),
+                format!("--server.port={}", address.port()),
+                format!("--spring.cloud.nacos.server-addr={PROXY}:8848"),
+                format!("--spring.cloud.nacos.username={}", Stack::Alibaba),
+                format!("--spring.cloud.nacos.password={PASSWORD}"),
+                "--spring.cloud.zookeeper.enabled=false".to_owned(),
+                "--eureka.client.enabled=false".to_owned(),
+                format!("{route}.id={service}"),
+                format!("{route}.uri=lb://{service}"),
+                format!("{route}.predicates[0]=Path=/**"),
+            ]
+        })
+    }
+
+    /// A provider for the consumer of [`Stack::Alibaba`], with health endpoints. Returns when it has registered, which is
+    /// `start_time` before it can answer calls.
+    pub(super) fn start_slow_provider(
+        &self,
+        config: &str,
+        start_time: Duration,
+        outage_file: &Path,
+    ) -> Result<Application> {
+        let stack = Stack::Alibaba;
+        self.start(&SLOW_STARTER, "slow-provider", |address| {
+            vec![
+                format!("spring.application.name={stack}"),
+                format!("server.port={}", address.port()),
+                format!("spring.config.import=nacos:{config}"),
+                format!("spring.cloud.nacos.server-addr={PROXY}:8848"),
+                format!("spring.cloud.nacos.username={stack}"),
+                format!("spring.cloud.nacos.password={PASSWORD}"),
+                "management.endpoint.health.probes.enabled=true".to_owned(),
+                format!("start.time={}s", start_time.as_secs()),
+                format!("outage.file={}", outage_file.display()),
+            ]
         })
     }
 

@@ -10,7 +10,9 @@ mod cluster;
 mod history;
 mod observers;
 pub mod plan;
+pub mod releases;
 mod runner;
+pub mod rust_service;
 mod timeline;
 
 use std::{fs, thread};
@@ -21,7 +23,7 @@ use self::history::Recorder;
 use self::plan::Episode;
 use crate::TestScenario;
 
-pub use self::applications::build_programs;
+pub use self::applications::{build_programs, build_release_programs};
 
 /// A run has more JVMs than there are permits, so it takes all of them.
 pub const JVM_PERMITS: usize = crate::interop::jvm_permits::DEFAULT_PERMITS;

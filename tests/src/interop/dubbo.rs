@@ -142,7 +142,7 @@ impl<'a> DubboApplication<'a> {
     /// Without configuration and metadata center. Only then the given session timeout has an effect,
     /// because a Java application uses the timeout of the client that connects first.
     pub fn without_centers(self, session: Duration) -> DubboApplication<'a> {
-        self.argument("centres=off")
+        self.argument("centers=off")
             .argument(format!("session={}", session.as_millis()))
     }
 

@@ -100,7 +100,7 @@ impl SuiteRun {
                 return Ok(address);
             }
             "cut" => self.proxy(about)?.cut(),
-            "mend" => self.proxy(about)?.restore(),
+            "restore" => self.proxy(about)?.restore(),
             "kill" => self.cluster.kill(&self.members(about)?)?,
             "stop" => {
                 for member in self.members(about)? {

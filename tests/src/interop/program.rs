@@ -88,6 +88,11 @@ impl JavaProgram {
         Ok(class_path(&self.built()?))
     }
 
+    /// Builds the project and returns the path of one of the files that it depends on.
+    pub fn dependency(&self, file: &str) -> Result<PathBuf> {
+        Ok(self.built()?.join("lib").join(file))
+    }
+
     /// Builds the project and returns the directory with the results.
     fn built(&self) -> Result<PathBuf> {
         let source = paths::sources().join("java").join(self.project);

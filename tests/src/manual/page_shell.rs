@@ -79,6 +79,11 @@ impl PageShell {
         self.variables.insert(name.to_owned(), value.to_string());
     }
 
+    /// The value of a variable, such as one that the page has exported.
+    pub fn variable(&self, name: &str) -> Option<&str> {
+        self.variables.get(name).map(String::as_str)
+    }
+
     /// Commands get `in_test` in place of `on_page`, and their output gets `on_page` back.
     pub fn replace(&mut self, on_page: &str, in_test: impl ToString) {
         self.replacements.retain(|(known, _)| known != on_page);

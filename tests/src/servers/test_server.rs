@@ -47,6 +47,8 @@ pub struct ServerSetup {
     ensemble_id: Option<usize>,
     /// The jars of another ZooKeeper than Debian's.
     class_path: Option<String>,
+    /// Another build of Orana than the one under test.
+    binary: Option<PathBuf>,
 }
 
 /// A server with its data. Dropping it kills it.
@@ -92,12 +94,19 @@ impl ServerSetup {
             settings: Vec::new(),
             ensemble_id: None,
             class_path: None,
+            binary: None,
         }
     }
 
     /// Starts the ZooKeeper in these jars instead of Debian's.
     pub fn class_path(mut self, class_path: String) -> ServerSetup {
         self.class_path = Some(class_path);
+        self
+    }
+
+    /// Starts this build of Orana instead of the one under test.
+    pub fn binary(mut self, binary: &Path) -> ServerSetup {
+        self.binary = Some(binary.to_owned());
         self
     }
 
@@ -199,6 +208,11 @@ impl TestServer {
     /// The log of all its starts.
     pub fn log(&self) -> &LogFile {
         &self.log
+    }
+
+    /// Sets the build of Orana for the next start.
+    pub fn change_binary(&mut self, binary: &Path) {
+        self.setup.binary = Some(binary.to_owned());
     }
 
     /// Adds a line to the configuration of the next start, or replaces it.
@@ -421,7 +435,7 @@ impl TestServer {
 
     fn orana(&self) -> Result<Command> {
         let config = self.orana_config();
-        let mut command = Command::new(paths::orana_binary()?);
+        let mut command = Command::new(self.setup.binary.clone().map_or_else(paths::orana_binary, Ok)?);
         // This variable is for the tests. The server warns of unknown variables with its prefix.
         command.env_remove("ORANA_BIN").arg("server");
         if let Some(file) = config.file {

@@ -168,7 +168,7 @@ impl TestSite {
         self.operate(&AddSite {
             name: other.name.clone(),
             urls: vec![link.url()],
-            token: Some(link.token.clone()),
+            token: Some(link.token.as_str().into()),
             ..options
         })?;
         self.wait_following(&other.name)?;

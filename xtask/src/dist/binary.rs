@@ -20,7 +20,7 @@ pub(super) struct BuiltBinary {
 }
 
 impl BuiltBinary {
-    /// A command that runs the program, with qemu if it is for another processor.
+    /// A command that runs the program, with qemu if it is for another architecture.
     pub(super) fn command(&self) -> Command {
         let Some(emulator) = Emulator::of(self.platform) else {
             return Command::new(&self.path);
@@ -31,7 +31,7 @@ impl BuiltBinary {
     }
 }
 
-/// What runs the programs of another processor.
+/// What runs the programs of another architecture.
 struct Emulator {
     binary: String,
     libraries: PathBuf,

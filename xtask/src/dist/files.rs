@@ -42,7 +42,7 @@ pub(super) fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
         .with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Of the rights, the copy keeps only whether the file is a program.
+/// Of the permissions, the copy keeps only whether the file is a program.
 pub(super) fn copy(from: &Path, to: &Path) -> Result<()> {
     let content = fs::read(from).with_context(|| format!("cannot read {}", from.display()))?;
     write(to, content)?;

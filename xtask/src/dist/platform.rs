@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 
-/// An operating system with a processor.
+/// An operating system with a CPU architecture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Platform {
     #[value(name = "linux-x86_64")]
@@ -39,7 +39,7 @@ impl Platform {
         matches!(self, Platform::LinuxX86 | Platform::LinuxArm64)
     }
 
-    /// The processor as Rust, qemu and rpm call it.
+    /// The architecture as Rust, qemu and rpm call it.
     pub(super) fn architecture(self) -> &'static str {
         match self {
             Platform::LinuxX86 | Platform::MacosX86 => "x86_64",
@@ -47,7 +47,7 @@ impl Platform {
         }
     }
 
-    /// The processor as Debian calls it.
+    /// The architecture as Debian calls it.
     pub(super) fn debian_architecture(self) -> &'static str {
         match self {
             Platform::LinuxX86 | Platform::MacosX86 => "amd64",

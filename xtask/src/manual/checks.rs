@@ -10,7 +10,13 @@ const CHINESE_FOLDER: &str = "docs/zh-CN";
 const MAX_README_LINES: usize = 150;
 
 /// The English pages whose paths begin like this must also exist in Chinese.
-const TRANSLATED: [&str; 3] = ["README.md", "docs/start/", "docs/guides/migrate-from-"];
+const TRANSLATED: [&str; 5] = [
+    "README.md",
+    "docs/start/",
+    "docs/guides/",
+    "docs/operate/",
+    "docs/troubleshooting/",
+];
 
 /// The pages of the repository. All paths are relative to its root.
 #[derive(Default)]

@@ -135,7 +135,8 @@ impl ConfigClient {
     async fn read(&self, key: NacosConfigKey) -> Result<(), CallError> {
         let response = self.rpc.request(&ConfigQueryRequest::new(key.clone())).await?;
         let read: ConfigQueryResponse = self.decode(&response.message).ok_or(CallError::Broken)?;
-        if read.content != plan::config_content(&key) {
+        // A rollout appends a line.
+        if !read.content.starts_with(&plan::config_content(&key)) {
             let error = anyhow!("config `{}` has the wrong content", key.data_id);
             self.rpc.context().fail(error);
         }

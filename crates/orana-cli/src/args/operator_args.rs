@@ -1,14 +1,20 @@
 //! The arguments of the commands for operators. They send a request, and print its answer as text or as JSON.
 
+use std::time::{Duration, Instant};
+
 use clap::Args;
+use http::StatusCode;
 use orana_api::Endpoint;
 use orana_api::client::ApiClient;
 use serde::Serialize;
 
 use crate::args::output_args::OutputArgs;
 use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
-use crate::failure::CommandError;
+use crate::failure::manual_section::ManualSection;
+use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
+
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// The server, the account and `-o`. Subcommands inherit them.
 #[derive(Args)]
@@ -78,6 +84,38 @@ impl OperatorArgs {
     /// Sends one request and waits for its answer.
     pub(crate) fn send<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
         self.server.send(request)
+    }
+
+    /// Like [`OperatorArgs::send`], but retries until `deadline` while members restart. Sending the request twice must be
+    /// harmless.
+    pub(crate) fn send_until<E: Endpoint>(&self, deadline: Instant, request: &E) -> Result<E::Response, CommandError> {
+        let mut has_warned = false;
+        loop {
+            match self.send_to_ready_member(request) {
+                Err(CommandError::Message(FailureKind::Unreachable, reason))
+                    if Instant::now() + RETRY_DELAY < deadline =>
+                {
+                    if !std::mem::replace(&mut has_warned, true) {
+                        print::note(format_args!("{reason}; retrying until the timeout"));
+                    }
+                    std::thread::sleep(RETRY_DELAY);
+                }
+                response => return response,
+            }
+        }
+    }
+
+    /// A member that is starting or has no quorum, and a load balancer without members, count as unreachable here.
+    fn send_to_ready_member<E: Endpoint>(&self, request: &E) -> Result<E::Response, CommandError> {
+        let api = self.api()?;
+        self.wait(async {
+            api.send(request).await.map_err(|error| match error.status() {
+                Some(StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT) => {
+                    CommandError::new(FailureKind::Unreachable, &error).with_section(ManualSection::of(&error.failure))
+                }
+                _ => error.into(),
+            })
+        })
     }
 
     /// Passes on the parts of an answer that can be endless.

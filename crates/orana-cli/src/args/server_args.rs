@@ -14,7 +14,7 @@ use orana_api::client::{
 };
 use orana_api::status::GetStatus;
 use orana_api::{EncodedRequest, Endpoint};
-use orana_core::{ServiceUrl, mask_credentials};
+use orana_core::{Secret, ServiceUrl, mask_credentials};
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
 
@@ -58,7 +58,7 @@ pub(crate) struct ServerArgs {
     context: Option<String>,
     /// API token to authenticate with
     #[arg(long, global = true, help_heading = HEADING, env = "ORANA_TOKEN", hide_env_values = true)]
-    token: Option<String>,
+    token: Option<Secret>,
     /// User to authenticate as. The password is read from ORANA_PASSWORD or prompted for
     #[arg(long, global = true, help_heading = HEADING, value_name = "NAME", env = "ORANA_USER")]
     user: Option<String>,
@@ -151,8 +151,8 @@ impl ServerArgs {
     }
 
     /// Takes the `--token` of the command line, which belongs to another server. This one keeps `ORANA_TOKEN`.
-    pub(crate) fn take_given_token(&mut self) -> Option<String> {
-        let own = std::env::var("ORANA_TOKEN").ok();
+    pub(crate) fn take_given_token(&mut self) -> Option<Secret> {
+        let own = std::env::var("ORANA_TOKEN").ok().map(Secret::from);
         let given = std::mem::replace(&mut self.token, own.clone());
         given.filter(|given| Some(given) != own.as_ref())
     }
@@ -327,10 +327,9 @@ pub(crate) fn connect(target: &ServerTarget) -> Result<ApiClient, CommandError> 
     let client = ApiClient::new(target.origin(), HttpSettings { tls, ..http_settings() });
     let mut value = match &target.credentials {
         Credentials::Anonymous => return Ok(client),
-        Credentials::Password { user, password } => basic_authorization(user, password),
-        Credentials::Token(token) => {
-            HeaderValue::try_from(format!("Bearer {token}")).map_err(|error| usage_error(&target.origin(), error))?
-        }
+        Credentials::Password { user, password } => basic_authorization(user, password.expose()),
+        Credentials::Token(token) => HeaderValue::try_from(format!("Bearer {}", token.expose()))
+            .map_err(|error| usage_error(&target.origin(), error))?,
     };
     value.set_sensitive(true);
     Ok(client.with_header(header::AUTHORIZATION, value))
@@ -393,6 +392,7 @@ fn http_settings() -> HttpSettings {
         max_response_bytes: MAX_RESPONSE_BYTES,
         tls: None,
         connections: ConnectionMode::OnePerRequest,
+        proxy: None,
     }
 }
 

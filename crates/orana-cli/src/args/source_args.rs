@@ -78,8 +78,10 @@ fn registry_url(target: &ServerTarget, group: Option<&str>) -> String {
     let mut account = String::new();
     match &target.credentials {
         Credentials::Anonymous => {}
-        Credentials::Password { user, password } => account = format!("{}:{}@", encode(user), encode(password)),
-        Credentials::Token(token) => parameters.push(format!("password={token}")),
+        Credentials::Password { user, password } => {
+            account = format!("{}:{}@", encode(user), encode(password.expose()))
+        }
+        Credentials::Token(token) => parameters.push(format!("password={}", token.expose())),
     }
     parameters.extend(group.map(|group| format!("group={group}")));
     if let Some(tls) = &target.tls {
@@ -107,7 +109,7 @@ mod tests {
             }),
             credentials: Credentials::Password {
                 user: "ada".to_owned(),
-                password: "a &+b".to_owned(),
+                password: "a &+b".into(),
             },
             allows_plain: false,
         };

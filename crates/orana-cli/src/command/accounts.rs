@@ -5,8 +5,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
-use orana_api::accounts::{AddUser, ChangePassword, ChangeUser, ListUsers, RemoveUser, Role, RoleBinding, SetUp, User};
+use orana_api::accounts::{
+    AddUser, ChangePassword, ChangeUser, ListUsers, RemoveUser, Role, RoleBinding, SetUp, User, join_bindings,
+};
 use orana_api::{MAX_PAGE_SIZE, TextList};
+use orana_core::Secret;
 use orana_server::SetupSecret;
 
 use super::operations::one_of;
@@ -48,7 +51,7 @@ enum UserAction {
         name: String,
         /// Setup secret [default: read from `setup-secret` in the data directory]
         #[arg(long)]
-        secret: Option<String>,
+        secret: Option<Secret>,
         #[command(flatten)]
         directory: DataDirectory,
     },
@@ -76,7 +79,7 @@ enum UserAction {
     },
     /// Change your own password
     ChangePassword,
-    /// Delete a user
+    /// Delete a user. For a single sign-on user, this ends all sessions and personal tokens
     Delete {
         /// User name
         name: String,
@@ -96,6 +99,12 @@ struct DataDirectory {
 pub(super) struct AccountArgs {
     /// Account name
     pub(super) name: String,
+    #[command(flatten)]
+    pub(super) bindings: BindingArgs,
+}
+
+#[derive(Args)]
+pub(super) struct BindingArgs {
     /// Role to grant. Use client for applications; a drainer can only drain instances in its scope [default for a new
     /// account: viewer]
     #[arg(long, value_parser = one_of::<Role>(&["viewer", "reader", "client", "operator", "admin", "drainer"]))]
@@ -164,7 +173,9 @@ impl UsersCommand {
                 wait_until_ready(client.as_ref())?;
                 let secret = match secret {
                     Some(secret) => secret,
-                    None => directory.with_secret(client.as_ref(), |secret| std::fs::read_to_string(&secret.path))?,
+                    None => directory
+                        .with_secret(client.as_ref(), |secret| std::fs::read_to_string(&secret.path))?
+                        .into(),
                 };
                 let password = new_password(&name)?;
                 let login = client.send(&SetUp { secret, name, password })?;
@@ -179,7 +190,7 @@ impl UsersCommand {
             UserAction::ChangePassword => {
                 // The client asks for the password of its login first.
                 client.api()?;
-                let current = std::env::var("ORANA_PASSWORD").or_else(|_| password::ask("Current password"))?;
+                let current = password::from_environment_or_ask("Current password")?;
                 let password = password::ask("New password")?;
                 let login = client.send(&ChangePassword { current, password })?;
                 client.report(&login.user, &describe("changed the password of", &login.user))
@@ -190,7 +201,7 @@ impl UsersCommand {
                 by_certificate,
             } => {
                 let password = if by_certificate {
-                    String::new()
+                    Secret::default()
                 } else {
                     new_password(&account.name)?
                 };
@@ -198,9 +209,9 @@ impl UsersCommand {
                     password,
                     by_certificate: Some(by_certificate),
                     name: account.name,
-                    role: account.role,
-                    scopes: account.scope.map(TextList),
-                    bindings: account.binding,
+                    role: account.bindings.role,
+                    scopes: account.bindings.scope.map(TextList),
+                    bindings: account.bindings.binding,
                     digest_md5: Some(digest_md5),
                     reason: None,
                 })?;
@@ -215,9 +226,9 @@ impl UsersCommand {
                 let user = client.send(&ChangeUser {
                     password: password.then(|| new_password(&account.name)).transpose()?,
                     name: account.name,
-                    role: account.role,
-                    scopes: account.scope.map(TextList),
-                    bindings: account.binding,
+                    role: account.bindings.role,
+                    scopes: account.bindings.scope.map(TextList),
+                    bindings: account.bindings.binding,
                     by_certificate,
                     ..ChangeUser::default()
                 })?;
@@ -261,17 +272,12 @@ fn wait_until_ready(server: &ServerArgs) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn new_password(user: &str) -> Result<String, CommandError> {
+fn new_password(user: &str) -> Result<Secret, CommandError> {
     password::ask(&format!("New password for {user}"))
 }
 
 fn describe(verb: &str, user: &User) -> String {
-    format!("{verb} {} ({})", user.name, describe_bindings(&user.bindings))
-}
-
-/// The bindings as `--binding` takes them, separated by spaces.
-pub(super) fn describe_bindings(bindings: &[RoleBinding]) -> String {
-    Vec::from_iter(bindings.iter().map(ToString::to_string)).join(" ")
+    format!("{verb} {} ({})", user.name, join_bindings(&user.bindings))
 }
 
 fn warn_of_short_password(user: &User) {
@@ -300,7 +306,7 @@ fn list_users(client: &OperatorArgs, only: Option<String>) -> Result<(), Command
     let rows = list.users.iter().map(|user| {
         row([
             &user.name,
-            &describe_bindings(&user.bindings),
+            &join_bindings(&user.bindings),
             &user.digest_md5,
             &user.by_certificate,
         ])

@@ -1,9 +1,10 @@
-//! `orana auth can-i`: explains a permission decision.
+//! `orana auth`. Its verb `can-i` explains a permission decision.
 
 use clap::{Args, Subcommand};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, Role};
 
 use super::operations::one_of;
+use super::test_login::TestLoginArgs;
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -26,6 +27,12 @@ Examples:
   orana auth can-i operate config:shop.yaml -n prod
   orana auth can-i write service:shop --as-service-account shop")]
     CanI(CanIArgs),
+    /// Try a single sign-on, and print the identity, groups and roles, or the step that failed. Needs an administrator
+    #[command(after_help = "\
+Examples:
+  orana auth test-login --ldap ada
+  orana auth test-login --oidc")]
+    TestLogin(TestLoginArgs),
 }
 
 #[derive(Args)]
@@ -51,8 +58,11 @@ struct CanIArgs {
 
 impl AuthCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
-        let AuthAction::CanI(args) = self.action;
         let client = &self.client;
+        let args = match self.action {
+            AuthAction::CanI(args) => args,
+            AuthAction::TestLogin(args) => return args.run(client),
+        };
         let namespace = match args.namespace {
             // The namespaces that an account cannot see are the ones it asks about most.
             Some(name) => namespace_id(client, &name).unwrap_or(name),

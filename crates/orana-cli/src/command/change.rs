@@ -154,7 +154,7 @@ impl UndoCommand {
     }
 }
 
-/// Puts the value of the command line into the field that the intent reads.
+/// Puts the value of the command line into the field that the rule template reads.
 fn set_value(request: &mut ApplyRuleTemplate, value: &str) -> Result<(), CommandError> {
     let template = request.template;
     let invalid =

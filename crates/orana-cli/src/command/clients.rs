@@ -1,7 +1,8 @@
 //! `orana clients`: the clients of all members, or what one of them registers and follows.
 
 use clap::{Args, Subcommand};
-use orana_api::clients::{Client, ClientUse, GetClient, ListClients};
+use orana_api::clients::{Client, ClientDetails, ClientUse, ConnectionMatch, GetClient, ListClients};
+use orana_api::overview::OpenProblem;
 use orana_api::{MAX_PAGE_SIZE, Protocol, parse_term};
 
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
@@ -11,6 +12,16 @@ use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 const PROTOCOLS: [&str; 5] = ["zookeeper", "nacos", "eureka", "dubbo", "http"];
+const USE_HEADINGS: [&str; 8] = [
+    "RELATION",
+    "NAME",
+    "GROUP",
+    "NAMESPACE",
+    "ADDRESS",
+    "STATE",
+    "VERSION",
+    "SINCE",
+];
 
 /// The arguments of `orana clients`.
 #[derive(Args)]
@@ -25,16 +36,16 @@ pub(crate) struct ClientsCommand {
 enum ClientAction {
     /// List the sessions, connections and polling clients of all members (the default)
     List(ListArgs),
-    /// Show what a client registers, subscribes to and listens to
+    /// Show what an application process registers, subscribes to and listens to, and what is wrong with it
     Get {
-        /// Client ID, as shown by `orana client list`
+        /// Client ID as shown by `orana client list`, APPLICATION@HOST, an address, or an application with one process
         id: String,
     },
 }
 
 #[derive(Args)]
 struct ListArgs {
-    /// Filter by words in the ID, address, application or SDK
+    /// Filter by words in the ID, address, application, SDK or requested names
     words: Vec<String>,
     /// Filter by protocol
     #[arg(long, value_parser = PROTOCOLS)]
@@ -91,11 +102,62 @@ impl ClientsCommand {
             size: Some(MAX_PAGE_SIZE),
             ..GetClient::default()
         })?;
-        let headings = ["RELATION", "NAME", "GROUP", "NAMESPACE", "ADDRESS", "STATE", "SINCE"];
         let rows = details.uses.iter().map(use_row);
         self.client
-            .print_rows(&details, headings, rows, Some(details.page.total))
+            .print_rows(&details, USE_HEADINGS, rows, Some(details.page.total))?;
+        if self.client.is_structured() {
+            return Ok(());
+        }
+        print::text(&format!("\n{}", detail_lines(&details).join("\n")))
     }
+}
+
+/// What the table of a process does not show: its connections, problems, hints, differences and rejected requests.
+fn detail_lines(details: &ClientDetails) -> Vec<String> {
+    let application = details.application.as_deref().unwrap_or("an unnamed application");
+    let mut lines = vec![format!("process: {application} at {}", details.host)];
+    for connection in &details.connections {
+        let evidence = match connection.matched_by {
+            ConnectionMatch::Name => "",
+            ConnectionMatch::Host => " (inferred from its host)",
+            ConnectionMatch::DataId => " (inferred from its data IDs)",
+        };
+        lines.push(format!("connection: {}{evidence}", connection.client.id));
+    }
+    if details.may_be_several {
+        lines.push("note: these connections may belong to several processes".to_owned());
+    }
+    lines.extend(
+        details
+            .problems
+            .iter()
+            .map(|problem| format!("problem: {}", problem.summary)),
+    );
+    for near_match in details.uses.iter().filter_map(|used| used.near_match.as_ref()) {
+        let is_problem = |problem: &OpenProblem| problem.near_match.as_ref() == Some(near_match);
+        if !details.problems.iter().any(is_problem) {
+            lines.extend(near_match.differences.iter().map(|hint| format!("hint: {hint}")));
+        }
+    }
+    for used in &details.uses {
+        lines.extend(
+            used.rejection
+                .iter()
+                .map(|reason| format!("rejected `{}`: {reason}", used.name)),
+        );
+    }
+    for difference in &details.differences {
+        let what = difference
+            .kind
+            .map_or_else(|| "SDK".to_owned(), |kind| kind.to_string());
+        let (own, siblings) = (difference.own.join(", "), difference.siblings.join(", "));
+        lines.push(format!("difference: {what} [{own}], but most siblings [{siblings}]"));
+    }
+    for entry in &details.rejections {
+        lines.push(format!("rejected: {}", entry.reason.as_ref().unwrap_or(&entry.action)));
+    }
+    // Clients choose most of these names.
+    lines.iter().map(|line| line.replace(char::is_control, " ")).collect()
 }
 
 fn client_row(client: &Client) -> [String; 10] {
@@ -114,7 +176,7 @@ fn client_row(client: &Client) -> [String; 10] {
 }
 
 /// The id of a service is what the other commands accept.
-fn use_row(used: &ClientUse) -> [String; 7] {
+fn use_row(used: &ClientUse) -> [String; 8] {
     row([
         &used.kind.to_string(),
         used.service.as_ref().unwrap_or(&used.name),
@@ -122,6 +184,7 @@ fn use_row(used: &ClientUse) -> [String; 7] {
         &used.namespace,
         &used.address,
         &used.state.map(|state| state.to_string()),
+        &used.version,
         &used.since,
     ])
 }

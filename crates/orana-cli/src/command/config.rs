@@ -5,6 +5,7 @@ mod export;
 mod name;
 mod other_site;
 mod read;
+mod staged;
 mod transfer;
 mod write;
 
@@ -12,7 +13,7 @@ use clap::{Args, Subcommand};
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListConfigs};
 
-pub(super) use self::name::ConfigScope;
+pub(super) use self::name::{ConfigScope, NameArgs};
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;

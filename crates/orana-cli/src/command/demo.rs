@@ -25,6 +25,7 @@ use tokio::sync::oneshot;
 use tracing::level_filters::LevelFilter;
 
 use self::environment::{Environment, STAGES};
+use self::plain_clients::MISCONFIGURED_NAMESPACE;
 use crate::args::output_args::OutputArgs;
 use crate::args::server_args::foreign_client;
 use crate::discovery::registry::block_on;
@@ -158,13 +159,17 @@ A small shop runs on Orana, in three namespaces. Its console:
 
   {console}
 
-Three things to try:
+Five things to try:
 
   1. The cart cannot reach the stock service. The Overview says why, and has the button that fixes it.
   2. Release a change of payment-service.yaml to one of its three listeners, and then to all:
      {console}/configs/public/SHOP/payment-service.yaml/canary
   3. Call a provider from another terminal:
      orana call com.shop.StockService query '\"tea\"' --server {http}
+  4. Find out why one process of payment-service does not get its config:
+     {console}/?namespace={MISCONFIGURED_NAMESPACE}
+  5. Change page-size from 50 to 5O, choose \"Roll out in stages\", and watch Orana roll it back:
+     {console}/configs/public/SHOP/mall-search.yaml/edit
 
 Your own clients can join: Nacos {nacos}, ZooKeeper {zookeeper}, Eureka http://{eureka}/eureka
 Ctrl-C stops the demo and removes its data."
@@ -203,6 +208,9 @@ fn server_config(data: &Path) -> Result<ServerConfig, CommandError> {
     let mut flags = Vec::from(ports.map(|port| (port.to_owned(), "127.0.0.1:0".to_owned())));
     flags.push(("nacos".to_owned(), format!("127.0.0.1:{}", free_nacos_port()?)));
     flags.push(("data".to_owned(), data.display().to_string()));
+    // The shop runs on loopback, and the visitor's own applications in a private network.
+    let networks = "127.0.0.0/8,10.0.0.0/8,172.16.0.0/12,192.168.0.0/16";
+    flags.push(("health-check-networks".to_owned(), networks.to_owned()));
     let sources = ConfigSources {
         flags,
         ..ConfigSources::default()

@@ -5,7 +5,6 @@ mod progress;
 use std::time::{Duration, Instant};
 
 use clap::{ArgGroup, Args};
-use http::StatusCode;
 use orana_api::drains::{
     DrainPreview, DrainState, DrainStatus, EndDrain, GetDrain, ListDrains, PreviewDrain, StartDrain,
 };
@@ -21,7 +20,6 @@ use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
-const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// How long the server holds back its answer while it is not safe.
 const POLL_TIME: TimeSpan = TimeSpan(Duration::from_secs(1));
 
@@ -232,32 +230,6 @@ impl DrainCommand {
         if !self.wait {
             return self.client.send(request);
         }
-        let mut has_warned = false;
-        loop {
-            match self.send_once(request) {
-                Err(CommandError::Message(FailureKind::Unreachable, reason))
-                    if started.elapsed() + RETRY_DELAY < self.timeout =>
-                {
-                    if !std::mem::replace(&mut has_warned, true) {
-                        print::note(format_args!("{reason}; retrying until the timeout"));
-                    }
-                    std::thread::sleep(RETRY_DELAY);
-                }
-                response => return response,
-            }
-        }
-    }
-
-    /// A member that is starting or has no quorum, and a load balancer without members, count as unreachable here.
-    fn send_once<R: Endpoint>(&self, request: &R) -> Result<R::Response, CommandError> {
-        let api = self.client.api()?;
-        self.client.as_ref().wait(async {
-            api.send(request).await.map_err(|error| match error.status() {
-                Some(StatusCode::BAD_GATEWAY | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT) => {
-                    CommandError::new(FailureKind::Unreachable, error)
-                }
-                _ => error.into(),
-            })
-        })
+        self.client.send_until(started + self.timeout, request)
     }
 }

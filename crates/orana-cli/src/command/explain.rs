@@ -1,9 +1,13 @@
-//! `orana explain SERVICE --method M`: explains which providers a call of a consumer can reach and why.
-//! Builds the same reference as the consumer, but neither connects to providers nor registers a consumer.
+//! `orana explain NAME`: asks the server what clients get for a service or a config.
+//!
+//! With `--method`, it explains which providers a call of a Dubbo consumer can reach and why. It then builds the same
+//! reference as the consumer, but neither connects to providers nor registers a consumer.
 
 use clap::Args;
 use orana::explain::Explanation;
 use orana::{Application, Reference};
+use orana_api::Message;
+use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::site_policies::{GetServiceSites, ServiceSites};
 use orana_core::ServiceKey;
 
@@ -17,15 +21,20 @@ use crate::discovery::query_results::check_all_answered;
 use crate::discovery::registry::{Registries, block_on, query_url};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
+use crate::terminal::table_cell::row;
 
 /// The arguments of `orana explain`.
 #[derive(Args)]
 pub(crate) struct ExplainCommand {
     #[command(flatten)]
     consumer: ConsumerArgs,
-    /// Method name. If omitted, explain only whether calls go to another site, which works for any service
+    /// Method of a Dubbo service, to explain the rules that apply to one call. If omitted, SERVICE can be any service or
+    /// a data ID
     #[arg(long)]
     method: Option<String>,
+    /// Explain what these connected clients get: an application, a host, APPLICATION@HOST or a client ID
+    #[arg(long, conflicts_with_all = ["method", "registry"])]
+    client: Option<String>,
     /// Arguments as a JSON array, for rules that depend on them
     #[arg(long, default_value = "[]", value_name = "JSON")]
     args: String,
@@ -40,7 +49,7 @@ impl ExplainCommand {
     pub(crate) fn run(mut self) -> Result<(), CommandError> {
         let arguments = parse_arguments(&self.args)?;
         let Some(method) = &self.method else {
-            return self.explain_sites();
+            return self.explain_name();
         };
         let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
         let registries = &source.registries;
@@ -52,7 +61,7 @@ impl ExplainCommand {
         if results.iter().all(|result| result.outcome.is_err()) {
             return all_answered;
         }
-        let site_reasons = self.site_notes(&service);
+        let site_reasons = self.site_notes(colon_name(&service));
         block_on(async {
             let (application, reference) = self.reference(registries).await?;
             settle(&reference).await;
@@ -98,14 +107,14 @@ impl ExplainCommand {
     }
 
     /// The explanation is useful without them, and it reports an unknown service itself.
-    fn site_notes(&self, service: &ServiceKey) -> Vec<String> {
-        match self.read_sites(colon_name(service)) {
+    fn site_notes(&self, id: String) -> Vec<String> {
+        match self.read_sites(id) {
             Ok(sites) => sites
                 .iter()
                 .flat_map(ServiceSites::reasons)
                 .map(ToString::to_string)
                 .collect(),
-            Err(CommandError::Message(FailureKind::NotFound, _)) => Vec::new(),
+            Err(CommandError::Message(FailureKind::NotFound | FailureKind::Forbidden, _)) => Vec::new(),
             Err(error) => vec![format!(
                 "cannot tell whether calls leave this site: {}",
                 error.message()
@@ -113,20 +122,36 @@ impl ExplainCommand {
         }
     }
 
-    fn explain_sites(&self) -> Result<(), CommandError> {
-        let service = self.consumer.service();
+    fn explain_name(&self) -> Result<(), CommandError> {
+        if self.source.other_products().is_some() {
+            return Err(CommandError::new(
+                FailureKind::Usage,
+                "`--method` is required with another registry",
+            ));
+        }
+        let (name, service) = (&self.consumer.name, self.consumer.service());
         let id = match (service.version(), service.group()) {
             (None, None) => service.interface().to_owned(),
             _ => colon_name(&service),
         };
-        let Some(sites) = self.read_sites(id)?.filter(|sites| !sites.own.sites.is_empty()) else {
-            let message = "`--method` is required, unless the server follows another site";
-            return Err(CommandError::new(FailureKind::Usage, message));
-        };
+        let mut explanation = self.source.server.send(&ExplainName {
+            name: id.clone(),
+            namespace: Some(self.source.namespace_of(name)?),
+            group: name.registry_group.clone(),
+            client: self.client.clone(),
+        })?;
+        explanation
+            .reasons
+            .extend(self.site_notes(id).into_iter().map(Message::from));
         if self.output.is_structured() {
-            return self.output.print(&sites);
+            self.output.print(&explanation)?;
+        } else {
+            print_name_explanation(&explanation)?;
         }
-        sites.reasons().try_for_each(|reason| print::text(&reason.text))
+        match explanation.reasons.first() {
+            Some(reason) if !explanation.resolves => Err(not_found(reason.text.clone())),
+            _ => Ok(()),
+        }
     }
 
     fn print(&self, explanation: &Explanation) -> Result<(), CommandError> {
@@ -143,6 +168,39 @@ impl ExplainCommand {
         let reference = self.consumer.refer(&application, false)?.check(false).await?;
         Ok((application, self.consumer.add_attachments(reference)))
     }
+}
+
+fn print_name_explanation(explanation: &NameExplanation) -> Result<(), CommandError> {
+    // The first reason of a failure becomes the error message.
+    for reason in explanation.reasons.iter().skip(usize::from(!explanation.resolves)) {
+        print::text(&reason.text)?;
+    }
+    if explanation.requests.is_empty() {
+        return Ok(());
+    }
+    let rows = explanation.requests.iter().map(|NameRequest { process, request }| {
+        let hints = request.near_match.iter().flat_map(|near_match| &near_match.differences);
+        row([
+            process,
+            &request.name,
+            &request.group,
+            &request.namespace,
+            &request.state.map(|state| state.to_string()),
+            &request.instances,
+            &Vec::from_iter(hints.map(|hint| hint.text.as_str())).join("; "),
+        ])
+    });
+    let headings = ["CLIENT", "NAME", "GROUP", "NAMESPACE", "STATE", "INSTANCES", "HINT"];
+    print::text("")?;
+    print::table(&headings, &Vec::from_iter(rows))?;
+    if explanation.total > explanation.requests.len() {
+        print::note(format_args!(
+            "{} of {} rows are shown",
+            explanation.requests.len(),
+            explanation.total
+        ));
+    }
+    Ok(())
 }
 
 /// `INTERFACE:VERSION:GROUP`, which names one service also if version and group are empty.

@@ -1,4 +1,4 @@
-//! `orana export`: the way back to another registry. Each destination has a file in `export/`.
+//! `orana export`: migrates back to another registry. Each destination has a file in `export/`.
 
 mod nacos;
 mod zookeeper_data;

@@ -1,9 +1,8 @@
 //! `orana whoami` and `orana logout`.
 
-use orana_api::accounts::{GetSession, Role, RoleBinding};
+use orana_api::accounts::{GetSession, Role, RoleBinding, join_bindings};
 use serde::Serialize;
 
-use super::accounts::describe_bindings;
 use super::context::end_session;
 use crate::args::operator_args::OperatorArgs;
 use crate::args::server_args::ServerArgs;
@@ -45,7 +44,7 @@ pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
     };
     let cells = row([
         &identity.name.clone().unwrap_or_else(|| "(anonymous)".to_owned()),
-        &describe_bindings(&identity.bindings),
+        &join_bindings(&identity.bindings),
         &identity.server,
         &identity.context,
         &identity.namespace,

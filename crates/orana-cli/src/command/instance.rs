@@ -4,6 +4,7 @@ mod list;
 mod registration;
 mod suspects;
 mod update;
+mod wait;
 
 use clap::{Args, Subcommand};
 use orana_api::services::Service;
@@ -25,6 +26,8 @@ pub(crate) enum InstanceCommand {
     Get(InstanceArgs),
     /// Print changes to the serving instances of a service until interrupted
     Watch(WatchCommand),
+    /// Wait until an instance is serving and its consumers know it
+    Wait(wait::WaitArgs),
     /// Change the weight or metadata of an instance, or enable or disable it
     Update(update::UpdateArgs),
     /// Register an instance over HTTP and keep it alive until interrupted
@@ -43,6 +46,7 @@ impl InstanceCommand {
             InstanceCommand::List(arguments) => arguments.run(),
             InstanceCommand::Get(arguments) => list::get(&arguments),
             InstanceCommand::Watch(arguments) => arguments.run(),
+            InstanceCommand::Wait(arguments) => arguments.run(),
             InstanceCommand::Update(arguments) => arguments.run(),
             InstanceCommand::Register(arguments) => arguments.run(),
             InstanceCommand::Renew(arguments) => arguments.renew(),
@@ -84,10 +88,10 @@ impl InstanceArgs {
     }
 }
 
-/// JSON has no NaN or infinity, so the request would silently lose such a weight.
-fn parse_weight(text: &str) -> Result<f64, &'static str> {
-    let weight = text.parse::<f64>().ok().filter(|weight| weight.is_finite());
-    weight.ok_or("expected a number")
+/// JSON has no NaN or infinity, so the request would silently lose such a number.
+pub(super) fn parse_finite(text: &str) -> Result<f64, &'static str> {
+    let number = text.parse::<f64>().ok().filter(|number| number.is_finite());
+    number.ok_or("expected a number")
 }
 
 fn parse_entry(text: &str) -> Result<(String, String), String> {

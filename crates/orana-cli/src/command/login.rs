@@ -8,6 +8,7 @@ use dialoguer::Input;
 use orana_api::Endpoint;
 use orana_api::accounts::{GetSession, LogIn};
 use orana_api::services::ListNamespaces;
+use orana_api::sso::PERSONAL_TOKEN_PATH;
 
 use super::context::discard_session;
 use crate::args::namespace_args::find_namespace;
@@ -20,10 +21,12 @@ use crate::terminal::{password, print};
 
 #[derive(Args)]
 #[command(after_help = "\
-The password is never saved. The context stores your API token, or a session token that is valid for 12 hours.
+The password is never saved. The context stores your API token, or a session token that is valid for up to 12 hours.
+With LDAP, pass your directory name as --user.
 
 Examples:
   orana login registry.example.com --ca ca.pem --user ada --name production
+  orana login https://registry.example.com --sso
   ORANA_TOKEN=… orana login https://test.example.com:7710")]
 pub(crate) struct LoginCommand {
     /// Server address, as for --server [default: the current context's server]
@@ -35,6 +38,9 @@ pub(crate) struct LoginCommand {
     /// ID or name of the namespace that later commands use without -n [default: unchanged, or public]
     #[arg(short, long)]
     namespace: Option<String>,
+    /// Log in with single sign-on in a browser, and paste the personal token that the console shows
+    #[arg(long)]
+    sso: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -52,17 +58,29 @@ impl LoginCommand {
             _ => earlier_context(&saved, &target),
         };
         let mut user = None;
-        if let Some((_, context)) = &earlier
+        let mut uses_browser = self.sso;
+        if !uses_browser
+            && let Some((_, context)) = &earlier
             && matches!(&target.credentials, Credentials::Token(token) if Some(token) == context.token.as_ref())
             && let Some(name) = &context.user
         {
             // The user of the saved session gets a new one.
-            target.credentials = ask_password(&target, name.clone())?;
+            uses_browser = name.starts_with("oidc:");
+            if !uses_browser {
+                target.credentials = ask_password(&target, name.clone())?;
+            }
         }
-        if matches!(target.credentials, Credentials::Anonymous)
-            && send(&target, &GetSession { session_token: None })?.role.is_none()
-        {
-            target.credentials = ask_password(&target, ask_user()?)?;
+        if uses_browser {
+            target.credentials = ask_personal_token(&target)?;
+        }
+        if matches!(target.credentials, Credentials::Anonymous) {
+            let session = send(&target, &GetSession { session_token: None })?;
+            if session.role.is_none() {
+                if session.offers_oidc {
+                    print::note("this server also offers single sign-on: `orana login --sso`");
+                }
+                target.credentials = ask_password(&target, ask_user()?)?;
+            }
         }
         if let Credentials::Password { user: name, password } = target.credentials.clone() {
             target.credentials = Credentials::Anonymous;
@@ -70,6 +88,9 @@ impl LoginCommand {
             target.credentials = Credentials::Token(send(&target, &LogIn { name, password })?.session_token);
         }
         let session = send(&target, &GetSession { session_token: None })?;
+        if uses_browser && session.sso_expires_at.is_some() {
+            user.clone_from(&session.name);
+        }
         let has_token = matches!(target.credentials, Credentials::Token(_));
         let account = match (session.name, session.role) {
             (Some(name), Some(role)) => format!("as {name} ({role})"),
@@ -143,6 +164,17 @@ fn ask_password(target: &ServerTarget, user: String) -> Result<Credentials, Comm
     check_privacy(target)?;
     let password = password::of_user(&user)?;
     Ok(Credentials::Password { user, password })
+}
+
+/// The token travels from the console to the terminal, and not a code the other way, so that a link from a stranger
+/// cannot log the stranger in.
+fn ask_personal_token(target: &ServerTarget) -> Result<Credentials, CommandError> {
+    check_privacy(target)?;
+    print::note("open this page in a browser, log in, and generate a personal token:");
+    print::note(format_args!("{}{PERSONAL_TOKEN_PATH}", target.origin()));
+    Ok(Credentials::Token(
+        password::ask("Personal token")?.expose().trim().into(),
+    ))
 }
 
 fn to_context(target: &ServerTarget, user: Option<String>) -> SavedContext {

@@ -4,9 +4,9 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use orana_api::changes::ListAudit;
 use orana_api::configs::{ConfigSummary, ListRules};
-use orana_api::events::{EventOrigin, ListEvents};
 use orana_api::monitor::{Grouping, ListTop};
-use orana_api::overview::{DiagnosticLevel, GetOverview, GetSelfCheck, Search};
+use orana_api::overview::{DiagnosticLevel, GetSelfCheck, Search};
+use orana_api::timeline::{Delivery, EventType, GetTimeline};
 use orana_api::{MAX_PAGE_SIZE, PointInTime, Side, parse_term};
 use serde_json::value::RawValue;
 
@@ -15,21 +15,6 @@ use crate::args::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceA
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::table_cell::row;
-
-/// The verbs of `orana problem`.
-#[derive(Subcommand)]
-pub(crate) enum ProblemCommand {
-    /// List the current problems (the default)
-    List(ProblemArgs),
-}
-
-impl ProblemCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        match self {
-            ProblemCommand::List(arguments) => problems(arguments),
-        }
-    }
-}
 
 /// The verbs of `orana event`.
 #[derive(Subcommand)]
@@ -90,14 +75,6 @@ pub(super) struct ScopeArgs {
 }
 
 #[derive(Args)]
-pub(crate) struct ProblemArgs {
-    #[command(flatten)]
-    namespace: ClusterWideArgs,
-    #[command(flatten)]
-    client: OperatorArgs,
-}
-
-#[derive(Args)]
 pub(crate) struct SearchArgs {
     /// Name, address or words to search for
     query: String,
@@ -107,8 +84,17 @@ pub(crate) struct SearchArgs {
 
 #[derive(Args)]
 pub(crate) struct EventArgs {
-    /// Filter by service or address
+    /// Filter by service, data ID, address or user
     subject: Option<String>,
+    /// Filter by type
+    #[arg(long = "type", value_name = "TYPE", value_parser = one_of::<EventType>(&["instance", "config", "rule", "drain", "cluster"]))]
+    event_type: Option<EventType>,
+    /// Show only warnings and critical events
+    #[arg(long)]
+    problems: bool,
+    /// End of the time range, in the same form as --since
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    until: Option<PointInTime>,
     #[command(flatten)]
     period: PeriodArgs,
     #[command(flatten)]
@@ -177,29 +163,6 @@ impl ScopeArgs {
     }
 }
 
-fn problems(ProblemArgs { namespace, client }: ProblemArgs) -> Result<(), CommandError> {
-    let namespace = namespace.resolve(&client)?;
-    let overview = client.send(&GetOverview { namespace })?;
-    let rows = overview.problems.iter().map(|problem| {
-        let kind = problem.kind.to_string();
-        row([
-            &kind,
-            &problem.subject,
-            &problem.count,
-            &problem.at,
-            &problem.by,
-            &problem.namespaces,
-            &problem.reason,
-        ])
-    });
-    client.print_rows(
-        &overview,
-        ["KIND", "SUBJECT", "COUNT", "TIME", "USER", "NAMESPACES", "REASON"],
-        rows,
-        None,
-    )
-}
-
 fn search(SearchArgs { query, scope }: SearchArgs) -> Result<(), CommandError> {
     let namespace = scope.namespace(Some(&query))?;
     let found = scope.client.send(&Search {
@@ -209,11 +172,21 @@ fn search(SearchArgs { query, scope }: SearchArgs) -> Result<(), CommandError> {
     note_if_empty(found.hits.len(), namespace.as_deref());
     let rows = found.hits.iter().map(|hit| {
         let state = hit.state.map(|state| state.to_string());
-        row([&hit.kind.to_string(), &hit.id, &state, &hit.count, &hit.namespace])
+        row([
+            &hit.kind.to_string(),
+            &hit.id,
+            &state,
+            &hit.count,
+            &hit.namespace,
+            &hit.detail,
+        ])
     });
-    scope
-        .client
-        .print_rows(&found, ["KIND", "ID", "STATE", "COUNT", "NAMESPACE"], rows, None)
+    scope.client.print_rows(
+        &found,
+        ["KIND", "ID", "STATE", "COUNT", "NAMESPACE", "DETAIL"],
+        rows,
+        None,
+    )
 }
 
 pub(super) fn rules(
@@ -254,47 +227,51 @@ pub(super) fn rules(
     client.print_rows(&list, headings, rows, Some(list.page.total))
 }
 
-fn events(EventArgs { subject, period, scope }: EventArgs) -> Result<(), CommandError> {
-    let namespace = scope.namespace(subject.as_deref())?;
-    let client = scope.client;
-    let events = client.send(&ListEvents {
-        subject,
+fn describe_delivery(delivery: &Delivery) -> String {
+    let Delivery {
+        notified, within_ms, ..
+    } = delivery;
+    let text = format!("{notified} of {} within {within_ms} ms", notified + delivery.missed);
+    match delivery.late {
+        0 => text,
+        late => format!("{text}; {late} late: {}", delivery.late_clients.join(", ")),
+    }
+}
+
+fn events(arguments: EventArgs) -> Result<(), CommandError> {
+    let namespace = arguments.scope.namespace(arguments.subject.as_deref())?;
+    let client = arguments.scope.client;
+    let timeline = client.send(&GetTimeline {
+        q: arguments.subject,
         namespace: namespace.clone(),
-        from: period.since,
-        size: Some(period.limit),
-        ..ListEvents::default()
+        event_type: arguments.event_type,
+        problems: arguments.problems,
+        from: arguments.period.since,
+        to: arguments.until,
+        size: Some(arguments.period.limit),
+        format: None,
     })?;
-    note_if_empty(events.page.total, namespace.as_deref());
-    let rows = events.entries.iter().map(|entry| {
-        let event = match entry.origin {
-            EventOrigin::Cluster => entry.event.to_string(),
-            EventOrigin::Provisional => format!("{} (provisional)", entry.event),
-            EventOrigin::OtherSite => format!("{} (other site)", entry.event),
+    note_if_empty(timeline.page.total, namespace.as_deref());
+    let rows = timeline.events.iter().map(|event| {
+        let (author, namespaces) = match (&event.instance, &event.change) {
+            (Some(entry), _) => (
+                entry.user.as_ref().or(entry.client.as_ref()),
+                vec![entry.namespace.clone()],
+            ),
+            (_, Some(entry)) => (entry.user.as_ref().or(entry.client.as_ref()), entry.namespaces.clone()),
+            _ => (None, Vec::new()),
         };
         row([
-            &entry.at,
-            &event,
-            &entry.address,
-            &entry.service,
-            &entry.side.to_string(),
-            &entry.user,
-            &entry.protocol,
-            &entry.client,
-            &entry.namespace,
+            &event.at,
+            &event.event_type.to_string(),
+            &event.summary,
+            &author.cloned(),
+            &namespaces,
+            &event.delivery.as_ref().map(describe_delivery),
         ])
     });
-    let headings = [
-        "TIME",
-        "EVENT",
-        "ADDRESS",
-        "SERVICE",
-        "SIDE",
-        "USER",
-        "PROTOCOL",
-        "CLIENT",
-        "NAMESPACE",
-    ];
-    client.print_rows(&events, headings, rows, Some(events.page.total))
+    let headings = ["TIME", "TYPE", "EVENT", "BY", "NAMESPACE", "DELIVERY"];
+    client.print_rows(&timeline, headings, rows, Some(timeline.page.total))
 }
 
 fn watch_audit(arguments: &AuditWatchArgs) -> Result<(), CommandError> {

@@ -3,11 +3,11 @@
 use clap::{Args, Subcommand};
 use orana_api::accounts::{
     AddServiceAccount, ChangeServiceAccount, ListServiceAccounts, RemoveServiceAccount, RevokeToken, RotateToken,
-    ServiceAccount, ServiceAccountList,
+    ServiceAccount, ServiceAccountList, join_bindings,
 };
 use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
 
-use super::accounts::{AccountArgs, describe_bindings};
+use super::accounts::AccountArgs;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
 use crate::terminal::print;
@@ -82,23 +82,23 @@ impl ServiceAccountCommand {
             ServiceAccountAction::Create { account, duration } => {
                 let created = client.send(&AddServiceAccount {
                     name: account.name,
-                    role: account.role,
-                    scopes: account.scope.map(TextList),
-                    bindings: account.binding,
+                    role: account.bindings.role,
+                    scopes: account.bindings.scope.map(TextList),
+                    bindings: account.bindings.binding,
                     duration,
                     reason: None,
                 })?;
-                client.report(&created, &created.token)
+                client.report(&created, created.token.expose())
             }
             ServiceAccountAction::Update(account) => {
                 let account = client.send(&ChangeServiceAccount {
                     name: account.name,
-                    role: account.role,
-                    scopes: account.scope.map(TextList),
-                    bindings: account.binding,
+                    role: account.bindings.role,
+                    scopes: account.bindings.scope.map(TextList),
+                    bindings: account.bindings.binding,
                     reason: None,
                 })?;
-                let bindings = describe_bindings(&account.bindings);
+                let bindings = join_bindings(&account.bindings);
                 client.report(&account, &format!("updated {} ({bindings})", account.name))
             }
             ServiceAccountAction::Rotate { name, duration } => {
@@ -107,7 +107,7 @@ impl ServiceAccountCommand {
                     duration,
                     reason: None,
                 })?;
-                client.report(&rotated, &rotated.token)
+                client.report(&rotated, rotated.token.expose())
             }
             ServiceAccountAction::Revoke { name, id } => {
                 let id = match id {
@@ -152,7 +152,7 @@ fn print_tokens(
 ) -> Result<(), CommandError> {
     let mut rows = Vec::new();
     for account in accounts {
-        let bindings = describe_bindings(&account.bindings);
+        let bindings = join_bindings(&account.bindings);
         for token in &account.tokens {
             rows.push(row([
                 &account.name,

@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 
 use clap::{Args, Subcommand};
+use orana_api::problems::RetireService;
 use orana_api::services::{GetService, ListServices, RemoveService, Service, ServiceState};
 use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl};
 use serde::Serialize;
@@ -34,6 +35,8 @@ pub(crate) enum ServiceCommand {
     Get(NameArgs),
     /// Delete a service that has no instances or consumers
     Delete(NameArgs),
+    /// Stop reporting a service that was shut down on purpose as down, until an instance registers
+    Retire(RetireArgs),
     /// List the consumers and subscribers of a service
     Consumers(ConsumersCommand),
     /// Show call counts, errors and latency as reported by Dubbo applications
@@ -46,6 +49,7 @@ impl ServiceCommand {
             ServiceCommand::List(arguments) => arguments.run(),
             ServiceCommand::Get(arguments) => arguments.get(),
             ServiceCommand::Delete(arguments) => arguments.delete(),
+            ServiceCommand::Retire(arguments) => arguments.run(),
             ServiceCommand::Consumers(arguments) => arguments.run(),
             ServiceCommand::Top(arguments) => monitor(arguments),
         }
@@ -60,6 +64,33 @@ pub(crate) struct NameArgs {
     namespace: NamespaceArgs,
     #[command(flatten)]
     client: OperatorArgs,
+}
+
+#[derive(Args)]
+pub(crate) struct RetireArgs {
+    #[command(flatten)]
+    name: NameArgs,
+    /// Reason, for other operators and the audit log
+    #[arg(long)]
+    reason: Option<String>,
+}
+
+impl RetireArgs {
+    fn run(self) -> Result<(), CommandError> {
+        let NameArgs {
+            service,
+            namespace,
+            client,
+        } = self.name;
+        let namespace = namespace.of_subject(&client, Some(&service))?;
+        let message = format!("retired {service} in the namespace `{namespace}`");
+        let retirement = RetireService {
+            id: service,
+            namespace: Some(namespace),
+            reason: self.reason,
+        };
+        client.report(&client.send(&retirement)?, &message)
+    }
 }
 
 #[derive(Args)]

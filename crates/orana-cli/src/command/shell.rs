@@ -1,4 +1,4 @@
-//! `orana shell completion` and `orana shell man`: what a package installs beside the program.
+//! `orana shell completion` and `orana shell man`: what a package installs beside the binary.
 
 use std::path::PathBuf;
 

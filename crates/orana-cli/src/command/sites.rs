@@ -140,7 +140,7 @@ fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandE
             let message = "--token and --token-file both name the token of the other site; omit one of them";
             return Err(CommandError::new(FailureKind::Usage, message));
         }
-        (None, Some(file)) => Some(read_text(file)?),
+        (None, Some(file)) => Some(read_text(file)?.into()),
         (token, None) => token,
     };
     let links = arguments.client.send(&ListSites {})?.links;
@@ -156,7 +156,7 @@ fn save_link(mut arguments: LinkArgs, change: LinkChange) -> Result<(), CommandE
     let added = arguments.client.send(&AddSite {
         name: arguments.name,
         urls: arguments.url,
-        token: token.map(|token| token.trim().to_owned()),
+        token: token.map(|token| token.expose().trim().into()),
         ca: ca.as_deref().map(read_text).transpose()?,
         allow_plain: arguments.allow_plain_link,
         namespaces: arguments.namespace,

@@ -7,6 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use orana_core::Secret;
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
@@ -36,7 +37,8 @@ pub(crate) struct SavedContext {
     pub(crate) certificate: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
     /// A token, or a session token.
-    pub(crate) token: Option<String>,
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    pub(crate) token: Option<Secret>,
     /// The user, if `token` is a session token.
     pub(crate) user: Option<String>,
     /// Whether the token may travel without TLS.

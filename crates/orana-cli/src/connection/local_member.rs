@@ -1,8 +1,8 @@
 //! Lets commands on the host of a member find its certificates, so that they need no options for TLS.
 //!
-//! For each port with TLS, `orana server` listens on an abstract Unix socket that is named after the address of
-//! the port. Such a socket needs no directory that server and user share, and ends with the process. It tells only
-//! the paths of the certificates and of the data; the rights of these files decide who can use them.
+//! For each port with TLS, `orana server` listens on an abstract Unix socket that is named after the address of the
+//! port. Such a socket needs no directory that server and user share, and ends with the process. It tells only the
+//! paths of the certificates and of the data; the permissions of these files decide who can use them.
 
 use std::fs::File;
 use std::io::{self, Read, Write};

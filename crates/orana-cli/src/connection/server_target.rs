@@ -3,14 +3,14 @@
 
 use std::str::FromStr;
 
-use orana_core::Address;
+use orana_core::{Address, Secret};
 use orana_tls::TlsClientFiles;
 
 use crate::args::grammar::read_address;
 use crate::connection::contexts::{SavedContext, SavedContexts};
 
 /// The HTTP port of a server with the default settings.
-const DEFAULT_PORT: u16 = 7710;
+pub(crate) const DEFAULT_PORT: u16 = 7710;
 
 /// `HOST[:PORT]`, or a URL. As in a browser, the port of a URL is 80 or 443 by default.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,8 +27,8 @@ pub(crate) struct ServerAddress {
 #[derive(Clone)]
 pub(crate) enum Credentials {
     Anonymous,
-    Password { user: String, password: String },
-    Token(String),
+    Password { user: String, password: Secret },
+    Token(Secret),
 }
 
 /// A server with all that is needed to use it.

@@ -210,7 +210,7 @@ mod tests {
     fn partial_and_total_failure_have_different_exit_codes() {
         let kind = |results: &[RegistryResult]| match check_all_answered(results) {
             Ok(()) => None,
-            Err(CommandError::Message(kind, message)) => Some((kind, message)),
+            Err(CommandError::Message(kind, message)) => Some((kind, message.text)),
             Err(CommandError::OutputClosed) => unreachable!(),
         };
         let rejected = || result("b", Err(RegistryErrorKind::Rejected));

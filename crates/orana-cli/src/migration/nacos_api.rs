@@ -12,7 +12,7 @@ mod responses;
 use bytes::Bytes;
 use http::{HeaderValue, Method, StatusCode, header};
 use orana_api::client::{ApiClient, ClientError};
-use orana_core::{ServiceUrl, percent};
+use orana_core::{Secret, ServiceUrl, percent};
 use serde::de::DeserializeOwned;
 
 pub(crate) use self::document::{DocumentId, DocumentTimes, NacosDocument};
@@ -56,7 +56,7 @@ pub(crate) struct NacosApi {
     client: ApiClient,
     version: ApiVersion,
     /// Belongs to the user in the address.
-    token: Option<String>,
+    token: Option<Secret>,
     /// The advice in an error depends on the product.
     to_error: fn(ClientError) -> CommandError,
 }
@@ -172,7 +172,11 @@ impl NacosApi {
 
     async fn exchange(&self, method: Method, path: &str, fields: &Fields) -> Result<Bytes, ClientError> {
         let encode = |name: &str, value: &str| format!("{name}={}", percent::encode(value));
-        let mut query: Vec<String> = self.token.iter().map(|token| encode("accessToken", token)).collect();
+        let mut query: Vec<String> = self
+            .token
+            .iter()
+            .map(|token| encode("accessToken", token.expose()))
+            .collect();
         let mut form: Vec<String> = fields.iter().map(|(name, value)| encode(name, value)).collect();
         // Servers do not read a form in the body of these.
         if method == Method::GET || method == Method::DELETE {

@@ -10,7 +10,7 @@ use orana_core::escape_control;
 
 use crate::failure::{CommandError, FailureKind};
 
-/// The codes of the findings that need a confirmation.
+/// The codes of the warnings that need a confirmation.
 const RISKY_WARNINGS: &[MessageCode] = &[
     MessageCode::UnknownMethod,
     MessageCode::InvalidSyntax,
@@ -18,7 +18,19 @@ const RISKY_WARNINGS: &[MessageCode] = &[
     MessageCode::EndsCanaryRelease,
     MessageCode::AddsMask,
     MessageCode::NotUtf8,
+    MessageCode::RolloutNothingToStage,
 ];
+
+/// These are often intended, so a person is asked but a pipeline only gets the warning.
+const DOUBTFUL_WARNINGS: &[MessageCode] = &[
+    MessageCode::KeyTypeChanged,
+    MessageCode::KeysMoved,
+    MessageCode::KeyRemoved,
+];
+
+fn has_terminal() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
+}
 
 /// The option `--yes`. Subcommands inherit it.
 #[derive(Args, Default)]
@@ -35,7 +47,7 @@ impl ConfirmationArgs {
         if self.yes {
             return Ok(());
         }
-        if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+        if !has_terminal() {
             let message = format!("{risk}; nothing was changed, because there is no terminal to ask: add `--yes`");
             return Err(CommandError::new(FailureKind::Failed, message));
         }
@@ -48,8 +60,8 @@ impl ConfirmationArgs {
         }
     }
 
-    /// Asks if the change cuts off consumers, or has a risky finding.
-    /// `dry_run` plans the change; with `--yes` it is not called.
+    /// Asks if the change cuts off consumers, or has a risky warning. `dry_run` plans the change; with `--yes` it is
+    /// not called.
     pub(crate) fn ask_if_risky(
         &self,
         dry_run: impl FnOnce() -> Result<ChangeResult, CommandError>,
@@ -80,10 +92,10 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
     risks
 }
 
-/// The texts of the findings that need a confirmation.
+/// The texts of the warnings that need a confirmation.
 pub(crate) fn warning_risks(validation_warnings: &[Message]) -> impl Iterator<Item = String> {
-    let risky = validation_warnings
-        .iter()
-        .filter(|warning| RISKY_WARNINGS.contains(&warning.code));
+    let risky = validation_warnings.iter().filter(|warning| {
+        RISKY_WARNINGS.contains(&warning.code) || (DOUBTFUL_WARNINGS.contains(&warning.code) && has_terminal())
+    });
     risky.map(|warning| warning.text.clone())
 }

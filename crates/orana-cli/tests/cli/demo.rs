@@ -99,7 +99,7 @@ pub(crate) fn column<'a>(list: &'a Value, field: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn the_shop_runs_in_three_namespaces_with_one_problem() {
+fn the_shop_runs_in_three_namespaces_with_two_problems() {
     let mut demo = Demo::start();
     for namespace in ["production", "staging", "开发环境"] {
         for (service, count) in [
@@ -131,6 +131,9 @@ fn the_shop_runs_in_three_namespaces_with_one_problem() {
     assert!(code == 3 && error.contains("east-2"), "{error}");
     eventually("the problem", || {
         demo.text("problems").contains("com.shop.StockService")
+    });
+    eventually("the wrong data ID", || {
+        demo.text("problems -n dev").contains("payment-service.yml")
     });
     eventually("reports of calls", || {
         demo.text("service top --since 5m").contains("com.shop.OrderService")

@@ -359,7 +359,7 @@ fn an_unknown_method_is_an_error_with_the_known_methods() {
 
 #[test]
 fn an_unreachable_config_center_is_an_error_that_names_it() {
-    let mut registrations = Registrations::start("governance-centre");
+    let mut registrations = Registrations::start("governance-center");
     registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
     for command in [
         &["explain", "com.a.Stock", "--method", "find"][..],

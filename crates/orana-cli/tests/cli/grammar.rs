@@ -108,11 +108,11 @@ fn a_context_has_a_default_namespace_and_writes_print_it() {
         assert!(out.contains("in namespace `dev`"), "{write}: {out}");
     }
     assert!(text(&format!("drain {address}")).contains("in all namespaces"));
-    assert_eq!(
-        run("instance register pay h:1 --once").0,
-        2,
-        "must not write to `public`"
-    );
+    let registered = text("instance register pay h:1 --once");
+    assert!(registered.contains("in namespace `dev`"), "{registered}");
+    assert!(text("instance list pay").contains("h:1"));
+    assert!(!text("instance list -n public").contains("h:1"));
+    assert!(text("instance deregister pay h:1").contains("in namespace `dev`"));
 }
 
 #[test]

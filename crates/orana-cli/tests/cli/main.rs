@@ -1,4 +1,4 @@
-//! Tests of the program `orana` as a process. `running` starts real servers, and `scripted` imitates them.
+//! Tests of the `orana` binary as a process. `running` starts real servers, and `scripted` imitates them.
 
 mod backup;
 mod canary;
@@ -9,6 +9,7 @@ mod deployment;
 mod encrypted;
 mod exit;
 mod frame;
+mod frozen_formats;
 mod governance;
 mod grammar;
 mod http_api;

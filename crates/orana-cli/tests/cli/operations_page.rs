@@ -1,5 +1,5 @@
-//! Compares the messages that `docs/operate/failures.md` quotes with the sources. The scenarios `cluster::manual` run
-//! the commands of the page.
+//! Compares the messages that the troubleshooting pages in `docs/operate` quote with the sources. The scenarios
+//! `cluster::manual` run the commands of `failures.md`.
 
 use std::fs;
 use std::path::Path;
@@ -36,19 +36,19 @@ fn sources(directory: &Path, all: &mut String) {
 
 #[test]
 fn the_page_about_operations_quotes_messages_of_the_server() {
-    let page = read("docs/operate/failures.md");
+    let pages = [
+        read("docs/operate/failures.md"),
+        read("docs/operate/troubleshoot-members.md"),
+        read("docs/operate/troubleshoot-storage.md"),
+        read("docs/operate/troubleshoot-connections.md"),
+    ];
     let mut all = String::new();
     for name in ["server/orana-member", "shared/orana-tls", "server/orana-server"] {
         let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crates");
         sources(&crates.join(name).join("src"), &mut all);
     }
-    let blocks = blocks(&page, "text");
-    let paragraphs = page.split("\n\n").filter(|paragraph| paragraph.starts_with("You see "));
-    let paragraphs: Vec<String> = paragraphs.map(|paragraph| paragraph.replace('\n', " ")).collect();
-    let inline = paragraphs
-        .iter()
-        .flat_map(|paragraph| paragraph.split('`').skip(1).step_by(2));
-    let quoted: Vec<&str> = blocks.iter().flat_map(|block| block.lines()).chain(inline).collect();
+    let blocks = blocks(&pages.concat(), "text");
+    let quoted: Vec<&str> = blocks.iter().flat_map(|block| block.lines()).collect();
     assert!(quoted.len() > 8, "{quoted:?}");
     for message in quoted {
         // Ids, addresses and errors of the system differ each time.

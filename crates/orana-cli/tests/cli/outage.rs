@@ -29,7 +29,7 @@ fn the_commands_show_what_is_provisional() {
         ("status", " registrations 1"),
         ("instance list shop", "up, provisional"),
         ("instances", "up, provisional"),
-        ("event list shop", "registered (provisional) 10.0.0.5:80"),
+        ("event list shop", "registered (provisional): provider 10.0.0.5:80"),
         ("services", "shop"),
         ("instance list --suspect", "there are no suspects"),
         ("clients", ""),

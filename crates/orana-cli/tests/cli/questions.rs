@@ -240,6 +240,10 @@ fn an_unavailable_or_invalid_admin_api_is_reported() {
     assert_eq!(orana(&["status", "--server", &other]).0, 1);
     let (code, _, error) = orana(&["status", "--server", "127.0.0.1:1"]);
     assert!(code == 4 && error.contains("127.0.0.1:1"), "{error}");
+    assert!(error.ends_with("server.md#cannot-connect-to-the-server\n"), "{error}");
+    let nacos_port = http(vec![(404, String::new())]).0;
+    let (_, _, error) = orana(&["status", "--server", &nacos_port]);
+    assert!(error.contains("Orana's HTTP port (default 7710)"), "{error}");
 }
 
 fn json(text: &str) -> Value {

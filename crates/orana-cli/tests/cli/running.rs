@@ -116,7 +116,7 @@ impl Server {
     /// The address of a protocol from the `ready` line.
     pub(crate) fn address(&self, protocol: &str) -> &str {
         let is_protocol = |word: &&str| word.split_once('=').is_some_and(|(name, _)| name == protocol);
-        let word = self.ready.split(' ').find(is_protocol).expect("an enabled front-end");
+        let word = self.ready.split(' ').find(is_protocol).expect("an enabled protocol");
         word.split_once('=').map_or("", |(_, address)| address)
     }
 

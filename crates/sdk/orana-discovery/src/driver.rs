@@ -48,8 +48,8 @@ pub(crate) async fn run<P: ProductPolicy>(shared: Arc<PolicyState<P>>) {
     status.mark_changed();
     let mut backend_alive = true;
     let mut outage_log = OutageLog::default();
-    // A program can do much between creating a registry and running its tasks. The driver cannot connect
-    // earlier than now.
+    // An application can do a lot between creating a registry and running its tasks. The driver could not have
+    // connected before now.
     shared.state.lock().disconnected_since = Some(Instant::now());
     let mut tasks = JoinSet::new();
     let mut steps = RunningSteps::new();

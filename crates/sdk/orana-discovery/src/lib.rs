@@ -78,6 +78,7 @@ mod restore_backoff;
 mod settings;
 mod shared_subscription;
 mod snapshot;
+mod status;
 mod subscription;
 #[cfg(any(test, feature = "suite"))]
 pub mod suite;
@@ -93,4 +94,5 @@ pub use registry::{Registry, RegistryBuilder};
 pub use registry_factory::RegistryFactory;
 pub use settings::{CacheSettings, RegistrySettings};
 pub use snapshot::{ServiceSnapshot, SkippedEntries, SnapshotOrigin};
+pub use status::ConnectionReport;
 pub use subscription::Subscription;

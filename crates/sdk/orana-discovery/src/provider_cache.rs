@@ -319,8 +319,7 @@ fn retain(
         };
     }
     match previous {
-        // The period starts with the first cause. Otherwise an unstable connection would retain
-        // providers for ever.
+        // The period starts with the first cause. Otherwise an unstable connection would retain providers forever.
         Some(previous) if previous.reason != RetainReason::Empty => {
             let among = if grace.is_some() { before } else { &previous.urls };
             retained(previous.reason, missing(among), previous.until)

@@ -8,7 +8,7 @@
 //! - At most one step per item runs at a time. A request during a step is decided when the step ends.
 //! - A new session makes all items due immediately.
 //! - After a failure, the item is due again after the retry period, with jitter.
-//! - A registration that another client has removed is due again, the later the more often that happens.
+//! - A registration that another client has removed is repeated, with a backoff if that keeps happening.
 
 #[cfg(test)]
 mod tests;

@@ -1,5 +1,5 @@
-//! The policy of a registry, the same for every product: keeps registrations and subscriptions alive
-//! across failures, and caches results beyond the life of the process. Knows no protocol.
+//! The registry logic that all products share. It keeps registrations and subscriptions alive across failures, and
+//! caches results on disk across restarts. It knows no protocol.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use crate::registration::Registration;
 use crate::registry_state::{RegistryPolicy, SubscriptionItem};
 use crate::settings::RegistrySettings;
 use crate::shared_subscription::SharedSubscription;
+use crate::status::ConnectionReport;
 use crate::subscription::Subscription;
 
 /// A registry at one address. Cheap to clone. The connection closes with the last clone, registration
@@ -62,7 +63,7 @@ impl Registry {
         let (key, progress) = shared.register(url)?;
         // If this future is canceled, dropping the registration unregisters the URL.
         let registration = Registration::new(Arc::clone(&self.0), url.clone(), key);
-        // Consumers have no port. They must never prevent the start of a program.
+        // Consumers have no port. Their registration must never keep an application from starting.
         let checked = shared.policy.settings.check && url.flag_or("check", true) && url.port().is_some();
         let until = if checked {
             Instant::now() + shared.policy.settings.timeout
@@ -212,6 +213,11 @@ impl Registry {
     /// The status of the connection.
     pub fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
         self.0.shared.connection_status.clone()
+    }
+
+    /// The state of the connection and of the registrations.
+    pub fn report(&self) -> ConnectionReport {
+        self.0.shared.report()
     }
 
     /// The address, without credentials.

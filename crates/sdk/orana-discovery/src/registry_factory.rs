@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use crate::backend::RegistryBackends;
 use crate::error::RegistryError;
 use crate::registry::{Registry, RegistryHandle};
-use crate::weak_cache::WeakCache;
+use crate::weak_cache::{IsOpen, WeakCache};
 
 /// Creates registries and shares them by address. It holds weak references, so a registry closes with
 /// its last user. Dubbo's `RegistryFactory`.
@@ -42,15 +42,21 @@ impl RegistryFactory {
     /// # Errors
     /// The errors of [`RegistryBuilder::build`](crate::RegistryBuilder::build).
     pub fn get(&self, url: &ServiceUrl) -> Result<Registry, RegistryError> {
-        let create = || {
-            let handle = Registry::builder(url).backends(self.backends.clone()).build()?.0;
-            let mut drivers = self.drivers.lock();
-            // The channel closes when the registry is freed.
-            drivers.retain(|(_, stopped)| stopped.has_changed().is_ok());
-            drivers.push((Arc::downgrade(&handle), handle.shared.driver_stopped.subscribe()));
-            Ok(handle)
-        };
+        let create = || Ok(self.create_unshared(url)?.0);
         self.cache.get_or_create(url, create).map(Registry)
+    }
+
+    /// Creates a registry with a connection of its own.
+    pub(crate) fn create_unshared(&self, url: &ServiceUrl) -> Result<Registry, RegistryError> {
+        let registry = Registry::builder(url).backends(self.backends.clone()).build()?;
+        let mut drivers = self.drivers.lock();
+        // The channel closes when the registry is freed.
+        drivers.retain(|(_, stopped)| stopped.has_changed().is_ok());
+        drivers.push((
+            Arc::downgrade(&registry.0),
+            registry.0.shared.driver_stopped.subscribe(),
+        ));
+        Ok(registry)
     }
 
     /// Returns the registry at the address of `url` if it is in use.
@@ -71,7 +77,9 @@ impl RegistryFactory {
 
     /// All registries in use.
     pub fn in_use(&self) -> Vec<Registry> {
-        self.cache.in_use().into_iter().map(Registry).collect()
+        let drivers = self.drivers.lock();
+        let handles = drivers.iter().filter_map(|(handle, _)| handle.upgrade());
+        handles.filter(|handle| handle.is_open()).map(Registry).collect()
     }
 }
 

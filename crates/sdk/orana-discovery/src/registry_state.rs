@@ -192,7 +192,7 @@ impl RegistryState {
         if query.any_interface() {
             return None;
         }
-        let urls = cache.load(&url.service_key()?.to_string(), &self.policy.pool).await?;
+        let urls = cache.load(&entry_key(url)?, &self.policy.pool).await?;
         let mut snapshot = ServiceSnapshot::new(Arc::clone(query.interface()));
         for &category in query.categories() {
             let mut of_category = urls.iter().filter(|url| category_of(url) == Some(category)).peekable();
@@ -212,10 +212,10 @@ impl RegistryState {
         let mut lists: BTreeMap<String, Vec<ServiceUrl>> = BTreeMap::new();
         for item in subscriptions.iter().filter(|item| !item.key.any_interface()) {
             let subscription = &item.value;
-            let Some((key, known)) = subscription.subscriber.service_key().zip(subscription.cacheable()) else {
+            let Some((key, known)) = entry_key(&subscription.subscriber).zip(subscription.cacheable()) else {
                 continue;
             };
-            let urls = lists.entry(key.to_string()).or_default();
+            let urls = lists.entry(key).or_default();
             for list in known.services.iter().flat_map(|service| &service.lists) {
                 // Two subscriptions with the same key share an entry.
                 urls.retain(|url| category_of(url) != Some(list.category));
@@ -230,6 +230,16 @@ impl RegistryState {
         }
         lists.into_iter().collect()
     }
+}
+
+/// The key of a subscriber's entry in the cache file. A provider subscribes only to its overrides, so it needs its own
+/// entry: otherwise it would erase the provider list that a consumer of the same service saved in the same file.
+fn entry_key(subscriber: &ServiceUrl) -> Option<String> {
+    let service = subscriber.service_key()?;
+    Some(match subscriber.protocol() {
+        Some("provider") => format!("overrides:{service}"),
+        _ => service.to_string(),
+    })
 }
 
 /// The category of a URL in a cache file. Rules of old releases have no parameter `category`, only a

@@ -45,6 +45,9 @@ pub struct CacheSettings {
     pub file: PathBuf,
     /// Whether a list is saved before subscribers are notified. `save.file`, default `false`.
     pub synchronous: bool,
+    /// Appended to the key of each entry, so that a list is used only in the namespace and group that it came from. Empty
+    /// for the default scope, whose entries are Dubbo's.
+    pub scope: String,
 }
 
 impl RegistrySettings {
@@ -150,7 +153,31 @@ fn cache_settings(url: &ServiceUrl, home: Option<&Path>) -> Option<CacheSettings
     Some(CacheSettings {
         file,
         synchronous: url.flag_or("save.file", false),
+        scope: cache_scope(url),
     })
+}
+
+/// The parts of an address that select one of several sets of services at the same server.
+fn cache_scope(url: &ServiceUrl) -> String {
+    const PARAMETERS: [&str; 7] = [
+        "context-path",
+        "contextPath",
+        "database",
+        "db.index",
+        "group",
+        "master.name",
+        "namespace",
+    ];
+    let is_default = |key, value| matches!((key, value), (_, "") | ("namespace", "public"));
+    let given = url
+        .parameters()
+        .filter(|(key, value)| PARAMETERS.contains(key) && !is_default(key, value));
+    // Java writes the name of its registry interface as the path.
+    let path = url.path().filter(|path| !path.contains("RegistryService"));
+    let parts = given.chain(path.map(|path| ("path", path)));
+    parts
+        .map(|(key, value)| format!("@{key}={}", percent::encode(value)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -205,6 +232,18 @@ mod tests {
             Some(PathBuf::from("home/.dubbo/dubbo-instances-shop-h-1.cache"))
         );
         assert_eq!(file("zookeeper://h:1?application=shop&file-cache=false"), None);
+    }
+
+    #[test]
+    fn each_scope_has_its_own_entries_in_the_cache_file() {
+        for (address, expected) in [
+            ("nacos://h?file=f&namespace=public&group=&timeout=5", ""),
+            ("nacos://h?file=f&namespace=prod&group=A", "@group=A@namespace=prod"),
+            ("zookeeper://h/team?file=f", "@path=team"),
+            ("zookeeper://h/org.apache.dubbo.registry.RegistryService?file=f", ""),
+        ] {
+            assert_eq!(settings(address).unwrap().cache.unwrap().scope, expected, "{address}");
+        }
     }
 
     #[test]

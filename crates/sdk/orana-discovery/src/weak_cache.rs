@@ -55,10 +55,10 @@ impl<T> Default for WeakCache<T> {
     }
 }
 
-/// The parts of a URL that identify an instance: scheme, credentials, hosts, group and namespace.
+/// The parts of a URL that identify an instance: scheme, credentials, hosts, scope, and the address that it reports.
 fn cache_key(url: &ServiceUrl) -> String {
     let mut address = url.edit().path("").clear_parameters();
-    for key in ["backup", "group", "namespace"] {
+    for key in ["backup", "client-address", "group", "namespace", "root"] {
         if let Some(value) = url.parameter(key) {
             address = address.set(key, value);
         }

@@ -1,5 +1,5 @@
 //! Decides for an entry of the registry's list whether a consumer can call it, and with which URL
-//! (`DefaultProviderUrlmergeCpu`, `RegistryDirectory.mergeUrl`).
+//! (`DefaultProviderURLMergeProcessor`, `RegistryDirectory.mergeUrl`).
 
 use orana_core::registry::EMPTY_PROTOCOL;
 use orana_core::{Connector, ServiceUrl};

@@ -1,6 +1,8 @@
 //! An application: its name, its registries, and the settings that its references and services share.
 
 mod address_check;
+mod parameter_check;
+mod status;
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,11 +17,12 @@ use orana_routing::configurator::ServiceSide;
 use orana_routing::filter::{CustomFilter, FilterContext};
 use orana_rpc::ServiceDefinition;
 
+pub use self::status::ApplicationStatus;
 use crate::config::{Configuration, EndpointConfig, Layers, Settings};
 use crate::consumer::Consumer;
 use crate::extension::{Filter, custom_filter};
 use crate::governance::RuleObserver;
-use crate::instance::{InstanceRegistration, InstanceWatch, ServiceInstance};
+use crate::instance::{InstanceRegistration, InstanceWatch, ServiceInstance, ServiceLocation};
 use crate::monitor::{self, MonitorLink};
 use crate::name_use::{NameUse, NameUses};
 use crate::provider::ProviderBuilder;
@@ -216,7 +219,7 @@ impl Application {
         self
     }
 
-    /// Reads rules from the config center at `url`. By default, a registry that also is a
+    /// Reads rules and the program's own configs from the config center at `url`. By default, a registry that also is a
     /// config center is used.
     ///
     /// # Errors
@@ -314,25 +317,38 @@ impl Application {
     /// ```
     ///
     /// # Errors
-    /// There is no such registry, or it is unreachable.
+    /// There is no such registry. Or it is unreachable, the cache file has no list, and the address lacks `check=false`.
     pub async fn instances(&self, service: &str) -> Result<InstanceWatch, SetupError> {
         let registries = self.registries_with("subscribe")?;
         let registry = registries.first().ok_or_else(|| no_registry(service))?;
-        let lists = self.plain_services.watch(registry, service).await;
+        // The name selects the cache file.
+        let named = registry.edit().set_if_absent("application", &self.name).build();
+        let lists = self.plain_services.watch(&named, service).await;
         let lists = lists.map_err(|error| registry_error(service, error))?;
-        Ok(InstanceWatch::new(service, lists))
+        Ok(InstanceWatch::new(ServiceLocation::new(service, registry), lists))
     }
 
     /// Registers an instance of a plain service in all registries without `register=false`, until the result
     /// is dropped. [`Application::instances`] has an example.
     ///
     /// # Errors
-    /// There is no such registry, or one of them is unreachable or rejects the instance.
+    /// There is no such registry, or the instance is invalid. Or a registry is unreachable or rejects the instance, and its
+    /// address lacks `check=false`. With that parameter, the registration is tried until it succeeds.
     pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration, SetupError> {
-        let registries = self.registries_for_instance(instance.service())?;
-        PlainServices::register(&registries, instance)
+        self.register_instance_in(self.registries_for_instance(instance.service())?, instance)
             .await
-            .map_err(|error| registry_error(instance.service(), error))
+    }
+
+    pub(crate) async fn register_instance_in(
+        &self,
+        mut registries: Vec<ServiceUrl>,
+        instance: &ServiceInstance,
+    ) -> SetupResult<InstanceRegistration> {
+        for url in &mut registries {
+            *url = url.edit().set_if_absent("application", &self.name).build();
+        }
+        let registered = self.plain_services.register(&registries, instance).await;
+        registered.map_err(|error| registry_error(instance.service(), error))
     }
 
     /// The registries in which an instance of a plain service registers: at least one.
@@ -360,19 +376,19 @@ impl Application {
     ///
     /// After `export_traces`, this also sends the spans that have ended.
     pub async fn close(&self) {
-        for endpoint in self.endpoints().unwrap_or_default() {
-            for url in registry_urls(&endpoint.url, ServiceSide::Consumer).unwrap_or_default() {
-                // Registries that are not in use are not connected for this.
-                if let Some(registry) = self.registries.find(&url) {
-                    registry.close().await;
-                }
-            }
+        for registry in self.registries_in_use() {
+            registry.close().await;
         }
         self.registries.wait_unused_closed().await;
+        self.plain_services.registries().wait_unused_closed().await;
         #[cfg(feature = "opentelemetry")]
         if let Some(exporter) = &self.trace_exporter {
             exporter.flush().await;
         }
+    }
+
+    fn registries_in_use(&self) -> Vec<Registry> {
+        [self.registries.in_use(), self.plain_services.registries().in_use()].concat()
     }
 
     /// The current configuration, without settings from code.
@@ -413,11 +429,31 @@ impl Application {
         };
         // A missing config center must not prevent the start; rules apply when it becomes
         // reachable.
-        let url = url.edit().set("check", false).build();
-        let config_center = self.config_centers.get(&url);
-        config_center
-            .map(Some)
-            .map_err(|error| registry_error(format!("config center {}", url.address()), error))
+        let url = url.edit().set_if_absent("application", &self.name).build();
+        self.open_config_center(&url).map(Some)
+    }
+
+    /// All users share a connection, so none of them may depend on its `check`.
+    pub(crate) fn open_config_center(&self, url: &ServiceUrl) -> SetupResult<ConfigCenter> {
+        let config_center = self.config_centers.get(&url.edit().set("check", false).build());
+        config_center.map_err(|error| registry_error(format!("config center {}", url.address()), error))
+    }
+
+    /// The address of the config center that has the program's own configs.
+    #[cfg(feature = "config-center")]
+    pub(crate) fn own_config_center(&self) -> SetupResult<ServiceUrl> {
+        if let Some(url) = self.explicit_config_center()? {
+            return Ok(url);
+        }
+        // For its rules, Dubbo takes the group of a registry for a namespace. Spring does not, and neither would a user.
+        let of_registry = |url: &ServiceUrl| ConfigCenter::url_from_registry(&url.edit().remove("group").build());
+        let registries = self.registries_with("use-as-config-center")?;
+        registries.iter().find_map(of_registry).ok_or_else(|| {
+            SetupError::invalid(
+                "the application has no config center; pass an `orana://`, `nacos://` or `zookeeper://` address to \
+                 `registry` or `config_center`",
+            )
+        })
     }
 
     /// All registries, in the order in which they were added.
@@ -492,6 +528,12 @@ fn registry_urls(address: &ServiceUrl, side: ServiceSide) -> Result<Vec<ServiceU
     let registries = multiple::expand(address)?;
     let urls = registries.iter().map(|url| register_mode::addresses(url, side));
     Ok(urls.collect::<Result<Vec<_>, _>>()?.concat())
+}
+
+/// The namespace that an address selects; `None` if the product has none.
+pub(crate) fn namespace_of(address: &ServiceUrl) -> Option<&str> {
+    let given = address.parameter("namespace").filter(|namespace| !namespace.is_empty());
+    matches!(address.protocol(), Some("nacos" | "orana")).then(|| given.unwrap_or("public"))
 }
 
 fn no_registry(service: &str) -> SetupError {

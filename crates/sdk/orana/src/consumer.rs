@@ -362,7 +362,7 @@ impl<C> ReferenceBuilder<C> {
                 let _ = tokio::time::timeout(self.check_wait, select_all(settled)).await;
             }
             if !wait_until_available(&registry_invokers, self.check_wait).await {
-                // The registry that knows most gives the best error.
+                // The registry with the most information gives the best error.
                 let most_informed = registry_invokers.iter().min_by_key(|registry_invoker| {
                     let directory = registry_invoker.directory();
                     (!directory.has_providers(), directory.state() == DirectoryState::Waiting)

@@ -5,7 +5,8 @@
 //! | serve an axum router or a tonic server as an instance | `Application::serve` | `axum` |
 //! | register any other server | [`Application::register_instance`] | |
 //! | follow the instances of a service | [`Application::instances`] | |
-//! | get the address for one request, as for reqwest | [`InstanceWatch::choose`] | |
+//! | call a service by name with reqwest | `Application::http_client` | `reqwest` |
+//! | get the address for one request of any other client | [`InstanceWatch::choose`] | |
 //! | balance the requests of a hyper or tonic client | `InstanceWatch::balance`, `InstanceWatch::balance_with` | `tower` |
 //! | feed another balancer of tower | `InstanceWatch::discover` | `tower` |
 //!
@@ -17,6 +18,8 @@
 #[cfg(feature = "tower")]
 mod balanced_client;
 #[cfg(feature = "axum")]
+mod connection_shares;
+#[cfg(feature = "axum")]
 mod connections;
 #[cfg(feature = "tower")]
 mod discover;
@@ -24,6 +27,9 @@ mod discover;
 mod health;
 #[cfg(feature = "axum")]
 mod listing;
+#[cfg(feature = "reqwest")]
+mod middleware;
+mod no_instance;
 #[cfg(feature = "axum")]
 mod server;
 mod watch;
@@ -32,6 +38,10 @@ pub use orana_discovery::discovery::{InstanceRegistration, ServiceInstance};
 
 #[cfg(feature = "tower")]
 pub use self::balanced_client::BalancedClient;
+#[cfg(feature = "reqwest")]
+pub use self::middleware::{HttpClient, LoadBalancerMiddleware};
+pub(crate) use self::no_instance::ServiceLocation;
+pub use self::no_instance::{NoInstanceError, NoInstanceReason};
 #[cfg(feature = "axum")]
 pub use self::server::InstanceServer;
 pub use self::watch::InstanceWatch;

@@ -46,6 +46,8 @@
 //! | read the caller and the attachments of a call | [`Context`], [`call`] |
 //! | call a method without a trait | [`Reference`], [`Value`], [`json`] |
 //! | be an instance of Spring Cloud, or call one | [`instance`] |
+//! | load your own config from the config center, and follow it | `Application::config`, in the module `config_center` |
+//! | see whether the program is connected and registered | [`Application::status`] |
 //! | read `dubbo.properties` and variables | [`config`] |
 //! | encrypt calls | [`tls`] |
 //! | get traces and metrics | [`telemetry`] |
@@ -60,6 +62,8 @@
 //! | `zookeeper`, `nacos`, `orana` | the registry with this URL scheme; these three are the default |
 //! | `eureka`, `redis`, `multicast`, `dubbo` | the registry with this URL scheme |
 //! | `full` | all registries |
+//! | `config-center` | `Application::config` and `Application::configs`; a default feature |
+//! | `reqwest` | `Application::http_client`, which calls services by name |
 //! | `tower` | the module `tower`: clients as services, and layers as filters; balancing for HTTP clients |
 //! | `axum` | `Application::serve`, for axum routers and tonic servers |
 //! | `tonic` | the module `grpc`: code that tonic has generated, exported and called through a registry |
@@ -74,6 +78,8 @@ mod advertise;
 mod application;
 mod client;
 pub mod config;
+#[cfg(feature = "config-center")]
+pub mod config_center;
 pub mod consumer;
 mod context_propagation;
 pub mod exception;
@@ -124,13 +130,18 @@ pub mod json {
     };
 }
 
-pub use application::Application;
+pub use application::{Application, ApplicationStatus};
 pub use client::Client;
+#[cfg(feature = "config-center")]
+#[doc(inline)]
+pub use config_center::LiveConfig;
 #[doc(inline)]
 pub use consumer::Consumer;
 pub use export::Export;
 pub use futures_util::Stream;
 pub use orana_core::{RpcError as Error, RpcErrorCode as ErrorCode};
+pub use orana_discovery::ConnectionReport;
+pub use orana_discovery::backend::ConnectionStatus;
 /// Makes a struct or an enum a Java bean, enum or exception, so that calls can send and receive it.
 ///
 /// ```

@@ -7,6 +7,7 @@ use argon2::{Algorithm, Argon2, Params, Version};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_core::Timestamp;
+use orana_sso::ProviderKind;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State, Zxid};
 use ring::{digest, hmac};
@@ -16,6 +17,8 @@ use subtle::ConstantTimeEq;
 use crate::binding::{Role, RoleBinding};
 use crate::credential::Credential;
 use crate::digest_md5;
+use crate::external_user::ExternalProfile;
+use crate::group::Group;
 use crate::session_token::SessionKey;
 
 pub(crate) const TOKEN_PREFIX: &str = "orana_";
@@ -29,14 +32,25 @@ pub enum AccountKind {
     User,
     /// With a generated token that starts with `orana_`.
     Service,
+    /// Through an identity provider, with OIDC or LDAP.
+    External,
 }
 
 impl AccountKind {
+    /// The kind of the user with this name.
+    pub fn of_user(name: &str) -> AccountKind {
+        match ProviderKind::split(name) {
+            Some(_) => AccountKind::External,
+            None => AccountKind::User,
+        }
+    }
+
     /// The first part of the key of an account.
-    fn directory(self) -> &'static str {
+    pub(crate) fn directory(self) -> &'static str {
         match self {
             AccountKind::User => "users",
             AccountKind::Service => "service-accounts",
+            AccountKind::External => "external-users",
         }
     }
 }
@@ -48,15 +62,18 @@ pub struct Account {
     pub kind: AccountKind,
     /// Unique among the accounts of its kind.
     pub name: String,
-    /// Its permissions; see [`RoleBinding::validate`].
+    /// Its permissions; see [`RoleBinding::validate`]. An external user gets those of its groups whenever it is read.
     pub bindings: Vec<RoleBinding>,
-    /// A user has one, and a service account two while it rotates its token, the older one first. The account of a
-    /// [`Caller`](crate::Caller) has only the one with which that client has logged in.
+    /// A user has one, and a service account two while it rotates its token, the older one first. An external user
+    /// has one for each session. The account of a [`Caller`](crate::Caller) has only the one with which that client has
+    /// logged in.
     pub credentials: Vec<Credential>,
     /// Whether the password is too short for a person, and was kept for an application that already has it.
     pub has_short_password: bool,
     /// Whether a client certificate with the name of this user logs in as this user.
     pub by_certificate: bool,
+    /// Present for an external user.
+    pub external: Option<ExternalProfile>,
     salt: String,
     cost: (u32, u32),
     /// The secret of SASL DIGEST-MD5, which is as good as the password.
@@ -121,6 +138,7 @@ impl Account {
             credentials: Vec::new(),
             has_short_password: false,
             by_certificate: false,
+            external: None,
             salt: "-".repeat(16),
             cost: HASH_COST,
             digest_md5: None,
@@ -130,14 +148,27 @@ impl Account {
 
     /// Reads one account.
     pub fn read(state: &State, kind: AccountKind, name: &str) -> Option<Account> {
-        Account::decode(state.record(Area::Accounts, &[kind.directory(), name])?)
+        Account::decode(state, state.record(Area::Accounts, &[kind.directory(), name])?)
+    }
+
+    /// Like [`Account::read`], with only the credentials that `is_proved` accepts, and `None` if there are none. A forged
+    /// proof therefore causes no lookups of groups.
+    pub(crate) fn read_proved(
+        state: &State,
+        kind: AccountKind,
+        name: &str,
+        is_proved: impl Fn(&Credential) -> bool,
+    ) -> Option<Account> {
+        let mut account = Account::decode_record(state.record(Area::Accounts, &[kind.directory(), name])?)?;
+        account.credentials.retain(is_proved);
+        (!account.credentials.is_empty()).then(|| account.with_group_bindings(state))
     }
 
     /// Reads all accounts of a kind, skipping records that cannot be decoded.
     pub fn all(state: &State, kind: AccountKind) -> Vec<Account> {
         state
             .records(Area::Accounts, &[kind.directory()])
-            .filter_map(Account::decode)
+            .filter_map(|record| Account::decode(state, record))
             .collect()
     }
 
@@ -153,14 +184,29 @@ impl Account {
     pub(crate) fn administrator_exists(state: &State) -> bool {
         state
             .records(Area::Accounts, &[AccountKind::User.directory()])
-            .any(|record| Account::decode(record).is_none_or(|user| user.role() == Some(Role::Admin)))
+            .any(|record| Account::decode(state, record).is_none_or(|user| user.role() == Some(Role::Admin)))
     }
 
-    fn decode(record: RecordRef<'_>) -> Option<Account> {
-        Some(Account {
-            changed: record.changed,
-            ..Account::from_bytes(&[record.name], record.data).ok()?
-        })
+    fn decode(state: &State, record: RecordRef<'_>) -> Option<Account> {
+        Some(Account::decode_record(record)?.with_group_bindings(state))
+    }
+
+    fn decode_record(record: RecordRef<'_>) -> Option<Account> {
+        let mut account = Account::from_bytes(&[record.name], record.data).ok()?;
+        account.changed = record.changed;
+        Some(account)
+    }
+
+    fn with_group_bindings(mut self, state: &State) -> Account {
+        if let Some(profile) = &self.external {
+            self.bindings = Group::combined_bindings(state, &profile.groups);
+        }
+        self
+    }
+
+    /// Whether the account has yet to be stored.
+    pub(crate) fn is_new(&self) -> bool {
+        self.changed == Zxid(0)
     }
 
     /// The key of its records in [`Area::Accounts`] and [`Area::ClosedSessions`].
@@ -181,6 +227,7 @@ impl Account {
                 .iter()
                 .filter_map(|credential| credential.forget_use(state)),
         );
+        writes.extend(self.external.as_ref().map(ExternalProfile::forget_subject));
         if state.record(Area::ClosedSessions, &self.key()).is_some() {
             writes.push(RecordWrite::new(Area::ClosedSessions, &self.key(), None));
         }
@@ -207,11 +254,12 @@ impl Account {
         self.credential().map_or("", |credential| &credential.hash)
     }
 
-    /// The account with only the unexpired credential that `is_proved` accepts.
+    /// The account with only the unexpired credential that `is_proved` accepts. An external user whose groups have
+    /// lost their roles cannot log in.
     pub(crate) fn logged_in_with(mut self, now: Timestamp, is_proved: impl Fn(&Credential) -> bool) -> Option<Account> {
         self.credentials
             .retain(|credential| !credential.has_expired(now) && is_proved(credential));
-        (!self.credentials.is_empty()).then_some(self)
+        (!self.credentials.is_empty() && !self.bindings.is_empty()).then_some(self)
     }
 
     /// Sets the password, which ends all sessions of the user. Computes one slow hash.
@@ -290,10 +338,11 @@ impl Account {
         let Some(record) = state.record(Area::Accounts, &self.key()).filter(|_| is_valid) else {
             return AccountStatus::Ended;
         };
-        if record.changed == self.changed {
+        // The bindings of an external user change without a write to its record.
+        if record.changed == self.changed && self.external.is_none() {
             return AccountStatus::Current;
         }
-        let stored = Account::decode(record)
+        let stored = Account::decode(state, record)
             .and_then(|stored| stored.logged_in_with(now, |credential| credential.hash == self.hash()))
             .filter(|stored| stored.by_certificate || !self.by_certificate);
         match stored {

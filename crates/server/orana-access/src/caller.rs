@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::audit::{USER_SCHEME, describe_client};
+use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
@@ -110,12 +111,35 @@ struct CallerState {
     account: Option<Account>,
     identities: ClientIdentities,
     is_guest: bool,
+    is_confined_to_registry: bool,
 }
 
 impl Caller {
     pub(crate) fn anonymous(control: Arc<AccessControl>, origin: ClientOrigin) -> Caller {
         let bindings = Vec::from_iter(control.anonymous_role(origin).map(RoleBinding::everywhere));
         Caller::new(control, origin, bindings, None)
+    }
+
+    pub(crate) fn unrestricted_viewer(control: Arc<AccessControl>) -> Caller {
+        let origin = ClientOrigin {
+            protocol: ProtocolKind::Http,
+            address: std::net::Ipv4Addr::LOCALHOST.into(),
+            is_loopback_port: true,
+            is_encrypted: false,
+            is_proxied: false,
+        };
+        Caller {
+            state: Arc::new(CallerState {
+                control,
+                origin,
+                bindings: vec![RoleBinding::everywhere(Role::Viewer)],
+                account: None,
+                identities: ClientIdentities::default(),
+                is_guest: false,
+                is_confined_to_registry: false,
+            }),
+            assumed: Role::Viewer,
+        }
     }
 
     pub(crate) fn of_account(control: Arc<AccessControl>, origin: ClientOrigin, account: Account) -> Caller {
@@ -139,7 +163,7 @@ impl Caller {
     ) -> Caller {
         let address = (origin.protocol.name(), origin.address.to_canonical().to_string());
         let user = account.as_ref().map(|account| match account.kind {
-            AccountKind::User => (USER_SCHEME, account.name.clone()),
+            AccountKind::User | AccountKind::External => (USER_SCHEME, account.name.clone()),
             AccountKind::Service => (USER_SCHEME, format!("token:{}", account.name)),
         });
         let identities = [address]
@@ -152,16 +176,23 @@ impl Caller {
             .collect();
         let policy = &control.policy;
         let is_guest = account.is_none() && !policy.is_local(origin) && policy.anonymous.protects_configs();
+        let is_confined_to_registry = account.is_none()
+            && bindings.iter().all(|binding| binding.role <= Role::Client)
+            && policy
+                .anonymous
+                .role(ProtocolKind::ZooKeeper, policy.is_local(origin))
+                .is_none();
         Caller {
             state: Arc::new(CallerState {
                 is_guest,
+                is_confined_to_registry,
                 control,
                 origin,
                 bindings,
                 account,
                 identities,
             }),
-            // What the client protocols need, because they return exact bytes and accept writes.
+            // The client protocols need this role, because they return exact bytes and accept writes.
             assumed: Role::Client,
         }
     }
@@ -251,6 +282,20 @@ impl Caller {
         self.reading_bindings().any(|binding| binding.scopes.is_empty())
     }
 
+    /// Whether nothing at all limits what this request reads, except for ACLs.
+    pub fn sees_everything(&self) -> bool {
+        self.reads_everywhere() && !self.is_guest() && !self.is_confined_to_registry()
+    }
+
+    /// Whether both may read exactly the same services, configs and nodes, so that they can share a result.
+    pub fn sees_same_as(&self, other: &Caller) -> bool {
+        self.reading_bindings().eq(other.reading_bindings())
+            && self.is_guest() == other.is_guest()
+            && self.is_confined_to_registry() == other.is_confined_to_registry()
+            && self.overrides_acls() == other.overrides_acls()
+            && self.origin().protocol == other.origin().protocol
+    }
+
     /// Whether no scope limits what this request writes. A [guest](Caller::is_guest) has other limits.
     pub fn writes_everywhere(&self) -> bool {
         self.writing_bindings().any(|binding| binding.scopes.is_empty())
@@ -279,15 +324,21 @@ impl Caller {
         self.state.is_guest
     }
 
+    /// Whether this is an anonymous client while ZooKeeper clients need a login. It must not reach their locks and other
+    /// nodes through its own protocol.
+    pub fn is_confined_to_registry(&self) -> bool {
+        self.state.is_confined_to_registry
+    }
+
     /// Whether the server has no administrator yet, so that its own user on its host takes that part.
     pub fn precedes_setup(&self) -> bool {
         self.state.control.needs_setup()
     }
 
-    /// Whether the rights are unchanged. Otherwise connections and streams must end.
+    /// Whether the permissions are unchanged. Otherwise connections and streams must end.
     pub fn is_current(&self) -> bool {
         let Some(account) = self.account() else {
-            // Only the API tells an anonymous operator from an application.
+            // Only the API distinguishes an anonymous operator from an application.
             let origin = self.origin();
             return origin.protocol != ProtocolKind::Http || self.role() == self.state.control.anonymous_role(origin);
         };
@@ -343,14 +394,15 @@ impl Caller {
     pub fn sees_all_below(&self, namespace: &str, path: &str) -> bool {
         let mut bindings = self.reading_bindings();
         bindings.any(|binding| binding.scopes.permit_reading(namespace, path))
-            && self.is_open_if_guest(namespace, path)
+            && self.is_open_if_anonymous(namespace, path)
             && !(self.is_guest() && resources::is_above_configs(path))
     }
 
     /// Whether this request may write the resource.
     pub fn may_write(&self, namespace: &str, path: &str) -> bool {
         let mut bindings = self.writing_bindings();
-        bindings.any(|binding| binding.scopes.permit_writing(namespace, path)) && self.is_open_if_guest(namespace, path)
+        bindings.any(|binding| binding.scopes.permit_writing(namespace, path))
+            && self.is_open_if_anonymous(namespace, path)
     }
 
     /// Whether this request may write some resource of the namespace.
@@ -359,8 +411,15 @@ impl Caller {
         bindings.any(|binding| binding.scopes.permit_writing_in(namespace))
     }
 
-    fn is_open_if_guest(&self, namespace: &str, path: &str) -> bool {
-        !self.is_guest() || resources::is_open_to_guests(namespace, path)
+    fn is_open_if_anonymous(&self, namespace: &str, path: &str) -> bool {
+        // A Nacos group is a root of the tree. That protocol reads only instances there, and the catalog checks its writes.
+        let stays_in_registry = || {
+            namespace != PUBLIC_NAMESPACE
+                || self.origin().protocol == ProtocolKind::Nacos
+                || resources::is_in_default_roots(path)
+        };
+        (!self.is_guest() || resources::is_open_to_guests(namespace, path))
+            && (!self.is_confined_to_registry() || stays_in_registry())
     }
 
     /// Whether `path` is a directory of the tree above the client's scopes, which it must be able to find and create.
@@ -378,7 +437,7 @@ impl Caller {
         let scopes = &binding.scopes;
         let is_in_scope = scopes.permit_reading(namespace, path)
             || (resources::is_read_at_start(path) && scopes.include_namespace(namespace));
-        is_in_scope && self.is_open_if_guest(namespace, path)
+        is_in_scope && self.is_open_if_anonymous(namespace, path)
     }
 
     /// Whether the client may create this empty directory of a service, because it may follow its list.
@@ -426,11 +485,34 @@ impl Caller {
         }
     }
 
-    fn reject_resource(&self, namespace: &str, path: &str) -> AccessDenied {
-        // A path can have a megabyte.
+    /// Checks that a Dubbo provider with the URL `name` claims only an application that the client may write. Drains and
+    /// rules follow that name, so a forged one would block another team's deployments.
+    ///
+    /// # Errors
+    /// If the application is outside the client's scopes.
+    pub fn check_provider_application(&self, namespace: &str, directory: &str, name: &str) -> Result<(), AccessDenied> {
+        if self.account().is_none() || self.may_write(namespace, "/") {
+            return Ok(());
+        }
+        match resources::application_of_provider(directory, name) {
+            Some(application) => self.check_path(namespace, &resources::application_path(directory, &application)),
+            None => Ok(()),
+        }
+    }
+
+    /// Audits and explains the rejection of a request for this resource.
+    pub fn reject_resource(&self, namespace: &str, path: &str) -> AccessDenied {
+        // A path can be a megabyte long.
         let (shown, _) = path.split_at(path.floor_char_boundary(resources::MAX_DIRECTORY_BYTES));
         let resource = format!("`{shown}` in the namespace `{namespace}`");
-        let reason = if self.is_guest() {
+        let reason = if self.is_confined_to_registry()
+            && namespace == PUBLIC_NAMESPACE
+            && !resources::is_in_default_roots(path)
+        {
+            format!(
+                "{resource} needs a user, because ZooKeeper needs a login; log in, or add `zookeeper` to `anonymous`"
+            )
+        } else if self.is_guest() {
             format!("{resource} needs a user, because Nacos needs a login; log in, or add `nacos` to `anonymous`")
         } else if self.sees(namespace, path) {
             format!("`{}` may only read {resource}", self.name())
@@ -448,8 +530,8 @@ impl Caller {
         self.reject("access", subject, AccessDenied::Forbidden(reason))
     }
 
-    /// Rejects a request that leads to a place outside the patterns, without naming that place. `subject` is what
-    /// the request has named.
+    /// Rejects a request that leads to a resource outside the caller's scopes, without naming that resource. `subject`
+    /// is what the request has named.
     pub fn reject_foreign(&self, subject: &str) -> AccessDenied {
         let reason = format!("`{subject}` is outside the scopes of `{}`", self.name());
         self.reject("access", subject, AccessDenied::Forbidden(reason))

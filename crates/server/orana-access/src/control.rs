@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use orana_core::LogThrottle;
 use orana_core::audit::{AuditEvent, LoginMethod};
+use orana_core::{ClientThrottle, LogThrottle};
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, wall_time};
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -21,9 +21,14 @@ use crate::fair_queue::FairQueue;
 use crate::login::{ConfirmedPassword, HashLane};
 use crate::login_limiter::LoginLimiter;
 use crate::policy::AccessPolicy;
+use crate::single_sign_on::ProviderClients;
 
-/// For the rejections of one address, and for its logins. Each entry costs a write, so a flood is only counted.
+/// For the rejections of one account or anonymous address, and for the logins of one address. Each entry costs a write,
+/// so a flood is only counted.
 const AUDITED_PER_MINUTE: u32 = 120;
+/// For the rejections of all clients without a login.
+const ANONYMOUS_AUDITED_PER_MINUTE: u32 = 600;
+const MINUTE: Duration = Duration::from_secs(60);
 const MAX_NOTE_BYTES: usize = 300;
 /// Each slow hash takes 19 MiB and a core. This does not follow the number of cores: after a restart, the hashes compete
 /// with the threads that serve clients, and a client that gets no login in time cannot start.
@@ -38,9 +43,14 @@ pub struct AccessControl {
     /// The fingerprints of session tokens with a valid signature. Nacos clients send theirs with each request.
     pub(crate) verified_session_tokens: Mutex<HashSet<String>>,
     pub(crate) hashes: FairQueue<HashLane>,
+    pub(crate) providers: ProviderClients,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
-    rejections: Mutex<LogThrottle<IpAddr>>,
+    /// By account, so that anonymous clients cannot keep these rejections out of the audit log.
+    rejections: Mutex<LogThrottle<String>>,
+    anonymous_rejections: Mutex<ClientThrottle>,
+    /// Separate, so that applications without credentials cannot hide someone who guesses passwords.
+    login_rejections: Mutex<ClientThrottle>,
     logins: Mutex<LogThrottle<IpAddr>>,
     /// By the hash of the token. Keeps a burst of logins from writing the same use many times.
     token_uses: Mutex<LogThrottle<String>>,
@@ -51,8 +61,15 @@ pub struct AccessControl {
 impl AccessControl {
     /// Reads the accounts from the state of `member`.
     pub fn new(member: MemberHandle, policy: AccessPolicy) -> Arc<AccessControl> {
-        let throttle = || Mutex::new(LogThrottle::with_burst(AUDITED_PER_MINUTE, Duration::from_secs(60)));
+        let anonymous_throttle = || {
+            Mutex::new(ClientThrottle::new(
+                AUDITED_PER_MINUTE,
+                ANONYMOUS_AUDITED_PER_MINUTE,
+                MINUTE,
+            ))
+        };
         Arc::new(AccessControl {
+            providers: ProviderClients::new(&policy),
             member,
             policy,
             confirmed: Mutex::default(),
@@ -60,8 +77,10 @@ impl AccessControl {
             hashes: FairQueue::new(MAX_RUNNING_HASHES),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),
-            rejections: throttle(),
-            logins: throttle(),
+            rejections: Mutex::new(LogThrottle::with_burst(AUDITED_PER_MINUTE, MINUTE)),
+            anonymous_rejections: anonymous_throttle(),
+            login_rejections: anonymous_throttle(),
+            logins: Mutex::new(LogThrottle::with_burst(AUDITED_PER_MINUTE, MINUTE)),
             token_uses: Mutex::default(),
             has_seen_administrator: AtomicBool::new(false),
         })
@@ -85,6 +104,11 @@ impl AccessControl {
     /// A client without credentials.
     pub fn anonymous(self: &Arc<Self>, origin: ClientOrigin) -> Caller {
         Caller::anonymous(self.clone(), origin)
+    }
+
+    /// A viewer of all namespaces, for the server's own tasks. It sees no secrets, and nothing that an ACL protects.
+    pub fn unrestricted_viewer(self: &Arc<Self>) -> Caller {
+        Caller::unrestricted_viewer(self.clone())
     }
 
     /// A client without a password or token. `certificate` is the common name in its verified certificate. If
@@ -167,7 +191,7 @@ impl AccessControl {
         let now = Instant::now();
         let is_news = self.limiter.lock().record_login(origin, caller.name(), now);
         if (is_news || is_person) && self.logins.lock().admit(origin.address, now).is_some() {
-            let sends_secret = matches!(method, LoginMethod::Password | LoginMethod::Token);
+            let sends_secret = matches!(method, LoginMethod::Password | LoginMethod::Token | LoginMethod::Ldap);
             let plaintext = sends_secret && !origin.is_encrypted && !self.policy.is_local(origin);
             let reason = if plaintext {
                 format!("{method} without TLS")
@@ -186,7 +210,14 @@ impl AccessControl {
 
     pub(crate) fn audit_rejection(&self, caller: &Caller, denial: &AccessDenied, event: impl FnOnce() -> AuditEvent) {
         let client = caller.origin().address;
-        let Some(withheld) = self.rejections.lock().admit(client, Instant::now()) else {
+        let admitted = match caller.account() {
+            Some(_) => self.rejections.lock().admit(caller.name().to_owned(), Instant::now()),
+            None if *denial == AccessDenied::WrongCredentials => {
+                self.login_rejections.lock().admit(client, Instant::now())
+            }
+            None => self.anonymous_rejections.lock().admit(client, Instant::now()),
+        };
+        let Some(withheld) = admitted else {
             return;
         };
         let reason = match withheld {
@@ -216,4 +247,40 @@ pub(crate) fn audit_command(caller: &Caller, event: AuditEvent, reason: Option<&
         note: Some(AuditNote::new(event, reason)),
         ..AuditedChange::default()
     })))
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_member::MemberConfig;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn anonymous_clients_at_many_addresses_cause_few_entries_and_hide_none_of_an_account() {
+        let dir = tempfile::tempdir().unwrap();
+        let member = MemberHandle::start(MemberConfig::new(dir.path()), Default::default());
+        let member = member.await.unwrap();
+        let control = AccessControl::new(member.clone(), Default::default());
+        let origin = |host: u8| ClientOrigin {
+            protocol: ProtocolKind::Nacos,
+            address: IpAddr::from([10, 0, 0, host]),
+            is_loopback_port: false,
+            is_encrypted: true,
+            is_proxied: false,
+        };
+        let is_audited = |caller: &Caller| {
+            let mut is_audited = false;
+            caller.reject_with(AccessDenied::WrongCredentials, || {
+                is_audited = true;
+                AuditEvent::LoginFailed { account: None }
+            });
+            is_audited
+        };
+
+        let flood = (0..200).cycle().take(2000).map(|host| control.anonymous(origin(host)));
+        assert_eq!(flood.filter(is_audited).count(), 600);
+        let ann = Account::new(AccountKind::User, "ann");
+        assert!(is_audited(&Caller::of_account(control.clone(), origin(0), ann)));
+        member.stop(Duration::from_secs(20)).await;
+    }
 }

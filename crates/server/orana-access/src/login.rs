@@ -5,8 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_core::Secret;
 use orana_core::audit::{AuditEvent, LoginMethod};
 use orana_member::wall_time;
+use orana_sso::ProviderKind;
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
 use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
@@ -16,15 +18,16 @@ use crate::login_limiter::{Admission, LoginAttempt};
 use crate::session_token::{SESSION_TOKEN_PREFIX, SessionKey, SessionToken};
 
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
-const FAILURE_DELAY: Duration = Duration::from_millis(100);
+pub(crate) const FAILURE_DELAY: Duration = Duration::from_millis(100);
 const MAX_VERIFIED_SESSION_TOKENS: usize = 50_000;
 
 /// The proof that a client has sent.
+#[derive(Debug)]
 pub enum Credentials {
     /// Name and password. The password can be a token, with any name.
-    Password(String, String),
+    Password(String, Secret),
     /// A token, or a session token.
-    Bearer(String),
+    Bearer(Secret),
 }
 
 /// The slow hashes that wait behind each other. Guesses at one account therefore delay no other account.
@@ -43,7 +46,7 @@ pub(crate) struct ConfirmedPassword {
     session_key: SessionKey,
 }
 
-fn unavailable(error: impl ToString) -> AccessDenied {
+pub(crate) fn unavailable(error: impl ToString) -> AccessDenied {
     AccessDenied::Unavailable(error.to_string())
 }
 
@@ -58,9 +61,11 @@ impl AccessControl {
             && self.anonymous_role(origin).is_some()
             && match credentials {
                 Credentials::Password(name, password) => {
-                    !password.starts_with(TOKEN_PREFIX) && self.user(name).is_none()
+                    !password.expose().starts_with(TOKEN_PREFIX) && self.user(name).is_none()
                 }
-                Credentials::Bearer(text) => !text.starts_with(TOKEN_PREFIX) && !text.starts_with(SESSION_TOKEN_PREFIX),
+                Credentials::Bearer(text) => {
+                    !text.expose().starts_with(TOKEN_PREFIX) && !text.expose().starts_with(SESSION_TOKEN_PREFIX)
+                }
             }
     }
 
@@ -87,7 +92,7 @@ impl AccessControl {
         name: &str,
         password: &str,
     ) -> Result<(Caller, Option<String>), AccessDenied> {
-        let credentials = Credentials::Password(name.to_owned(), password.to_owned());
+        let credentials = Credentials::Password(name.to_owned(), password.into());
         let is_person = origin.protocol == ProtocolKind::Http;
         let caller = self.check_credentials(origin, credentials, is_person).await?;
         let Some(account) = caller.account() else {
@@ -95,6 +100,7 @@ impl AccessControl {
         };
         let key = match account.kind {
             AccountKind::Service => SessionKey::of_token(password).map_err(unavailable)?,
+            AccountKind::External => return Err(AccessDenied::WrongCredentials),
             AccountKind::User => {
                 let key = self.with_confirmed(account, |known| known.session_key.clone());
                 // The password has changed since it was checked.
@@ -134,6 +140,9 @@ impl AccessControl {
     /// Returns the session token with its account, if the text is a valid session token.
     pub fn verify_session_token(&self, text: &str) -> Option<(SessionToken, Account)> {
         let (session_token, account) = self.member.read(|state| SessionToken::open(text, state, wall_time()))?;
+        if ProviderKind::split(&account.name).is_some_and(|(provider, _)| !self.policy.sso.is_enabled(provider)) {
+            return None;
+        }
         let fingerprint = session_token.fingerprint(&account);
         if self.verified_session_tokens.lock().contains(&fingerprint) {
             return Some((session_token, account));
@@ -156,12 +165,12 @@ impl AccessControl {
     pub async fn set_password(
         &self,
         mut user: Account,
-        password: String,
+        password: Secret,
         with_digest_md5: bool,
     ) -> io::Result<(Account, SessionKey)> {
         let place = self.hashes.enter(HashLane::NewPassword).await?;
         let job = move || {
-            let key = user.set_password(&password, with_digest_md5, wall_time())?;
+            let key = user.set_password(password.expose(), with_digest_md5, wall_time())?;
             Ok((user, key))
         };
         place.run(job).await?
@@ -177,8 +186,8 @@ impl AccessControl {
             return Ok(self.anonymous(origin));
         }
         let (name, secret) = match &credentials {
-            Credentials::Password(name, password) => (Some(&**name), password),
-            Credentials::Bearer(text) => (None, text),
+            Credentials::Password(name, password) => (Some(&**name), password.expose()),
+            Credentials::Bearer(text) => (None, text.expose()),
         };
         let reject = |denial| self.reject_login(origin, name.unwrap_or_default(), denial);
         if !self.policy.accepts_secrets(origin) {
@@ -189,7 +198,14 @@ impl AccessControl {
         }
         let Some(name) = name else {
             // The login was audited when it got this session token.
-            let session = self.verify_session_token(secret);
+            let mut session = self.verify_session_token(secret);
+            // A load balancer can send the next request to a member that has not yet applied the login.
+            if session.is_none()
+                && self.admit_catch_up(origin.address, secret)
+                && Box::pin(self.member.catch_up()).await.is_ok()
+            {
+                session = self.verify_session_token(secret);
+            }
             let (_, account) = session.ok_or_else(|| reject(AccessDenied::WrongCredentials))?;
             self.note_token_use(&account);
             return Ok(Caller::of_account(self.clone(), origin, account));
@@ -219,7 +235,7 @@ impl AccessControl {
         self.anonymous(origin).reject_with(denial, event)
     }
 
-    fn admit(&self, attempt: &LoginAttempt) -> Result<(), AccessDenied> {
+    pub(crate) fn admit(&self, attempt: &LoginAttempt) -> Result<(), AccessDenied> {
         match self.limiter.lock().admit(attempt, Instant::now()) {
             Admission::Check => Ok(()),
             Admission::KnownToFail => Err(AccessDenied::WrongCredentials),
@@ -227,13 +243,13 @@ impl AccessControl {
         }
     }
 
-    fn record_failure(&self, attempt: &LoginAttempt) -> AccessDenied {
+    pub(crate) fn record_failure(&self, attempt: &LoginAttempt) -> AccessDenied {
         self.limiter.lock().record_failure(attempt, Instant::now());
         AccessDenied::WrongCredentials
     }
 
     /// A token is too long to be guessed, so no limit applies here.
-    fn check_token(&self, text: &str) -> Option<Account> {
+    pub(crate) fn check_token(&self, text: &str) -> Option<Account> {
         let (name, _) = text.strip_prefix(TOKEN_PREFIX)?.rsplit_once('_')?;
         let hash = sha256(text);
         let stored = self.service_account(name)?;
@@ -265,10 +281,10 @@ impl AccessControl {
             return Ok(user);
         }
         let control = self.clone();
-        let password = password.to_owned();
+        let password = Secret::from(password);
         // The job records its result, because its client may not wait for it.
         let job = move || {
-            let Some(session_key) = user.unlock(&password).map_err(unavailable)? else {
+            let Some(session_key) = user.unlock(password.expose()).map_err(unavailable)? else {
                 return Err(control.record_failure(&attempt));
             };
             let confirmed = ConfirmedPassword {

@@ -82,6 +82,17 @@ impl LoginAttempt {
         }
     }
 
+    /// The same attempt for as long as its outcome is unknown. It counts as a guess, but marks no password as wrong.
+    pub(crate) fn unanswered(&self) -> LoginAttempt {
+        LoginAttempt {
+            address: self.address,
+            guess: Guess {
+                name: self.guess.name.clone(),
+                password: None,
+            },
+        }
+    }
+
     fn repeats(&self, guesses: &[Guess]) -> bool {
         self.guess.password.is_some() && guesses.contains(&self.guess)
     }
@@ -143,6 +154,20 @@ impl LoginLimiter {
         let account = account.or_insert(AccountFailures { count: 0, last: now });
         account.count = account.count.saturating_add(1);
         account.last = now;
+    }
+
+    /// Takes back one failure that was recorded in advance.
+    pub(crate) fn refund(&mut self, attempt: &LoginAttempt) {
+        let Some(failures) = self.addresses.get_mut(&attempt.address) else {
+            return;
+        };
+        let Some(position) = failures.guesses.iter().position(|guess| *guess == attempt.guess) else {
+            return;
+        };
+        failures.guesses.swap_remove(position);
+        if let Some(account) = self.accounts.get_mut(&attempt.guess.name) {
+            account.count = account.count.saturating_sub(1);
+        }
     }
 
     /// Returns whether this login is news for the audit log.
@@ -243,6 +268,20 @@ mod tests {
             assert_eq!(limiter.admit(&attempt(0, "ada", "right"), now), Admission::Check);
         }
         assert!(limiter.addresses.len() <= MAX_FAILING_ENTRIES);
+    }
+
+    #[test]
+    fn an_unanswered_attempt_counts_until_it_is_refunded() {
+        let mut limiter = LoginLimiter::default();
+        let now = Instant::now();
+        let login = attempt(1, "ada", "right");
+        for _ in 0..MAX_GUESSES_PER_ADDRESS_AND_NAME {
+            assert_eq!(limiter.admit(&login, now), Admission::Check);
+            limiter.record_failure(&login.unanswered(), now);
+        }
+        assert_eq!(limiter.admit(&login, now), Admission::Delay);
+        limiter.refund(&login.unanswered());
+        assert_eq!(limiter.admit(&login, now), Admission::Check);
     }
 
     #[test]

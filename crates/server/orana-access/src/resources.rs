@@ -47,6 +47,23 @@ impl DirectoryEntry<'_> {
     }
 }
 
+/// The application in the URL of a provider. `None` for other nodes.
+pub(crate) fn application_of_provider(directory: &str, name: &str) -> Option<String> {
+    tree::category_of_directory(directory).filter(|category| *category == Category::Providers)?;
+    let url = ServiceUrl::from_node_name(name)
+        .ok()
+        .filter(|url| !url.has_rule_protocol())?;
+    url.parameter("application").map(str::to_owned)
+}
+
+/// The path by which scopes know an application whose interface has this directory.
+pub fn application_path(directory: &str, application: &str) -> String {
+    match directory.split('/').nth(1) {
+        None | Some("dubbo") => format!("/services/{application}"),
+        Some(root) => format!("/{root}/{application}"),
+    }
+}
+
 /// Whether a consumer creates this directory if it is missing, before it follows a list.
 pub(crate) fn is_consumer_directory(path: &str) -> bool {
     if path.len() > MAX_DIRECTORY_BYTES {
@@ -101,13 +118,17 @@ pub fn is_config_node(path: &str) -> bool {
     names.is_some_and(|(group, _)| group != OLD_MAPPING_GROUP)
 }
 
+/// Whether the node is `/dubbo` or `/services`, or lies below one of them.
+pub fn is_in_default_roots(path: &str) -> bool {
+    matches!(path.split('/').nth(1), Some("dubbo" | "services"))
+}
+
 /// Whether applications write this node so that other applications find them.
 pub fn is_registry_node(path: &str) -> bool {
-    let is_below_root = matches!(path.split('/').nth(1), Some("dubbo" | "services"));
     let is_of_interface = [path, path::parent(path)]
         .into_iter()
         .any(|directory| tree::category_of_directory(directory).is_some());
-    (is_below_root || is_of_interface) && !is_config_node(path)
+    (is_in_default_roots(path) || is_of_interface) && !is_config_node(path)
 }
 
 /// Whether a [guest](crate::Caller::is_guest) may read and write at this place. Of the configurations, it gets
@@ -203,6 +224,24 @@ mod tests {
                 is_ephemeral,
             };
             assert_eq!(entry.is_of_consumer(), expected, "{entry:?}");
+        }
+    }
+
+    #[test]
+    fn the_registry_has_the_nodes_for_discovery_but_no_configs_or_locks() {
+        for (case, path, expected) in [
+            ("a provider", "/dubbo/a.B/providers/url", true),
+            ("an instance", "/services/shop/h:1", true),
+            ("a mapping", "/dubbo/mapping/a.B", true),
+            ("a mapping of Dubbo 2.7", "/dubbo/config/mapping/a.B/shop", true),
+            ("the providers in another root", "/pay/a.B/providers", true),
+            ("a provider in another root", "/pay/a.B/providers/url", true),
+            ("a rule", "/dubbo/config/dubbo/shop.tag-router", false),
+            ("a config named like a category", "/dubbo/config/G/providers", false),
+            ("a lock", "/locks/shop/lock-1", false),
+            ("a root with a similar name", "/dubbo-admin/shop", false),
+        ] {
+            assert_eq!(is_registry_node(path), expected, "{case}");
         }
     }
 }

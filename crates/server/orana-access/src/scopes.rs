@@ -12,10 +12,10 @@ const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 /// The prefix of the patterns that allow only reading.
 const READ_PREFIX: &str = "read:";
 
-/// The grants of an account: patterns of the form `KIND:TEXT` for reading and writing, and `read:KIND:TEXT` for
-/// reading only, with the wildcards `*` and `?`. Without any, everything is allowed.
+/// The scopes of an account: patterns of the form `KIND:TEXT` for reading and writing, and `read:KIND:TEXT` for reading
+/// only, with the wildcards `*` and `?`. Without any, everything is allowed.
 ///
-/// Each of the two sets allows a place if it matches a `path`, or one pattern of each other kind that is present. A
+/// Each of the two sets allows a resource if it matches a `path`, or one pattern of each other kind that is present. A
 /// `namespace` also limits the paths. The set for reading has the namespaces of the other one unless it names its own.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AccessScopes(Vec<String>);
@@ -306,6 +306,67 @@ mod tests {
                 is_allowed,
                 "{scopes}: {namespace} {path}"
             );
+        }
+    }
+
+    fn scopes_of(text: &str) -> AccessScopes {
+        let texts: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
+        AccessScopes::parse(&texts).unwrap()
+    }
+
+    #[test]
+    fn an_account_has_at_most_100_scopes_of_known_kinds() {
+        for (case, text, count, is_valid) in [
+            ("a name without a kind", "shop", 1, true),
+            ("a path for reading", "read:path:/locks", 1, true),
+            ("a relative path", "path:locks", 1, false),
+            ("a misspelled kind", "namespaces:dev", 1, false),
+            ("a misspelled kind for reading", "read:groups:pay", 1, false),
+            ("the most scopes", "shop", 100, true),
+            ("one scope too many", "shop", 101, false),
+            ("the longest scope", "a".repeat(256).as_str(), 1, true),
+            ("one byte too long", "a".repeat(257).as_str(), 1, false),
+        ] {
+            let texts = vec![text.to_owned(); count];
+            assert_eq!(AccessScopes::parse(&texts).is_ok(), is_valid, "{case}");
+        }
+    }
+
+    #[test]
+    fn an_account_uses_only_the_namespaces_of_its_scopes() {
+        for (case, scopes, namespace, may_read, may_write) in [
+            ("no scopes", "", "dev", true, true),
+            ("no namespace scope", "shop", "dev", true, true),
+            ("its namespace", "namespace:dev shop", "dev", true, true),
+            ("a longer name", "namespace:dev", "dev2", false, false),
+            ("a wildcard", "namespace:dev*", "dev2", true, true),
+            ("only read scopes", "read:shop", "dev", true, false),
+            ("an inherited limit", "namespace:dev read:bank", "prod", false, false),
+            ("read-only", "namespace:dev read:namespace:prod", "prod", true, false),
+        ] {
+            let scopes = scopes_of(scopes);
+            assert_eq!(scopes.include_namespace(namespace), may_read, "{case}");
+            assert_eq!(scopes.permit_writing_in(namespace), may_write, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_client_passes_through_the_directories_above_its_scopes() {
+        for (case, scopes, path, expected) in [
+            ("the root", "shop", "/", true),
+            ("all applications", "shop", "/services", true),
+            ("all interfaces", "shop", "/dubbo", true),
+            ("a config group", "shop", "/dubbo/config/dubbo", true),
+            ("another application", "shop", "/services/bank", false),
+            ("another config", "shop", "/dubbo/config/dubbo/bank.yaml", false),
+            ("its group", "group:pay", "/pay", true),
+            ("another group", "group:pay", "/mail", false),
+            ("above its path", "path:/locks/shop/a", "/locks/shop", true),
+            ("beside its path", "path:/locks/shop/a", "/locks/bank", false),
+            ("a prefix of a name", "path:/locks/shop", "/lock", false),
+            ("the tree is only in `public`", "namespace:dev shop", "/dubbo", false),
+        ] {
+            assert_eq!(scopes_of(scopes).lead_through(path), expected, "{case}");
         }
     }
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use orana_core::Timestamp;
+use orana_sso::ProviderKind;
 use orana_state::{Area, CorruptRecord, Record, RecordWrite, State, Zxid};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use ring::{digest, hmac};
@@ -26,6 +27,8 @@ use crate::credential::Credential;
 pub(crate) const SESSION_TOKEN_PREFIX: &str = "session.";
 const IDLE_TIMEOUT: Duration = Duration::from_hours(12);
 const LIFETIME: Duration = Duration::from_hours(7 * 24);
+/// How far a member may lag behind the one that has stored a single sign-on session.
+const REPLICATION_WINDOW: Duration = Duration::from_secs(30);
 /// With more logouts than this, the oldest of them also closes the sessions that the account started before it.
 const MAX_CLOSED_SESSIONS: usize = 100;
 
@@ -76,11 +79,16 @@ impl SessionKey {
 
     /// Starts a session of the account at the time `now`, and returns its session token.
     pub fn issue(&self, account: &Account, now: Timestamp) -> String {
+        self.issue_until(account, now, now)
+    }
+
+    /// Like [`SessionKey::issue`], but no idle time ends the session before `expires_at`.
+    pub(crate) fn issue_until(&self, account: &Account, now: Timestamp, expires_at: Timestamp) -> String {
         let mut session_token = SessionToken {
             kind: account.kind,
             name: account.name.clone(),
             started_at: now,
-            expires_at: now,
+            expires_at,
             proof: String::new(),
         };
         session_token.proof = self.sign(&session_token.login());
@@ -104,10 +112,28 @@ fn key(stored_hash: &str) -> hmac::Key {
     hmac::Key::new(hmac::HMAC_SHA256, stored_hash.as_bytes())
 }
 
+/// The content and the signature of a session token.
+fn split(text: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+    let (content, signature) = text.strip_prefix(SESSION_TOKEN_PREFIX)?.split_once('.')?;
+    Some((
+        URL_SAFE_NO_PAD.decode(content).ok()?,
+        URL_SAFE_NO_PAD.decode(signature).ok()?,
+    ))
+}
+
 impl SessionToken {
-    /// The text for the client: valid for 12 hours, but not beyond 7 days after the login.
+    /// The provider, if the text claims to be of a single sign-on so recent that this member may not know its key yet.
+    pub(crate) fn provider_if_in_flight(text: &str, now: Timestamp) -> Option<ProviderKind> {
+        let (content, _) = split(text)?;
+        let claimed: SessionToken = serde_json::from_slice(&content).ok()?;
+        let (provider, _) = ProviderKind::split(&claimed.name)?;
+        let is_recent = now.abs_diff(claimed.started_at) < REPLICATION_WINDOW;
+        (claimed.kind == AccountKind::External && is_recent).then_some(provider)
+    }
+
+    /// The text for the client: valid for at least 12 hours, but not beyond 7 days after the login.
     pub fn extend(mut self, account: &Account, now: Timestamp) -> String {
-        self.expires_at = (now + IDLE_TIMEOUT).min(self.started_at + LIFETIME);
+        self.expires_at = self.expires_at.max(now + IDLE_TIMEOUT).min(self.started_at + LIFETIME);
         let content = serde_json::to_vec(&self).unwrap_or_default();
         let signature = hmac::sign(&key(account.hash()), &content);
         format!(
@@ -120,15 +146,11 @@ impl SessionToken {
     /// Returns the session token with its account, if it has not ended at the time `now`. The caller must also check
     /// [`SessionToken::is_signed_by`], which takes too long for the lock of the state.
     pub(crate) fn open(text: &str, state: &State, now: Timestamp) -> Option<(SessionToken, Account)> {
-        let (content, signature) = text.strip_prefix(SESSION_TOKEN_PREFIX)?.split_once('.')?;
-        let (content, signature) = (
-            URL_SAFE_NO_PAD.decode(content).ok()?,
-            URL_SAFE_NO_PAD.decode(signature).ok()?,
-        );
+        let (content, signature) = split(text)?;
         let session_token: SessionToken = serde_json::from_slice(&content).ok()?;
-        let account = Account::read(state, session_token.kind, &session_token.name)?;
         let is_signer = |credential: &Credential| hmac::verify(&key(&credential.hash), &content, &signature).is_ok();
-        let account = account.logged_in_with(now, is_signer)?;
+        let account = Account::read_proved(state, session_token.kind, &session_token.name, is_signer)?;
+        let account = account.logged_in_with(now, |_| true)?;
         let closed = ClosedSessions::load(state, &account.key()).ok()?;
         let is_closed = closed.is_some_and(|closed| closed.value.contains(session_token.started_at));
         (now < session_token.expires_at && !is_closed).then_some((session_token, account))

@@ -61,3 +61,33 @@ impl SetupSecret {
         written.is_ok_and(|time| time.elapsed().unwrap_or_default() < RESET_LIFETIME)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+
+    #[test]
+    fn once_there_is_an_administrator_only_a_reset_secret_of_the_last_hour_is_valid() {
+        let directory = tempfile::tempdir().unwrap();
+        let setup = SetupSecret::of_directory(directory.path());
+        for (case, is_reset, age_minutes, has_administrator, expected) in [
+            ("first start", false, 0, false, true),
+            ("first start, a day ago", false, 1_440, false, true),
+            ("first start, after the setup", false, 0, true, false),
+            ("reset, within the hour", true, 59, true, true),
+            ("reset, an hour ago", true, 60, true, false),
+        ] {
+            let secret = setup.draw(is_reset).unwrap();
+            let written_at = SystemTime::now() - Duration::from_mins(age_minutes);
+            let file = OpenOptions::new().write(true).open(&setup.path).unwrap();
+            file.set_modified(written_at).unwrap();
+
+            assert_eq!(setup.matches(&secret, has_administrator), expected, "{case}");
+            for wrong in ["", RESET_PREFIX, &secret[..secret.len() - 1]] {
+                assert!(!setup.matches(wrong, has_administrator), "{case}: `{wrong}`");
+            }
+        }
+    }
+}

@@ -12,6 +12,7 @@ use tokio::sync::{Semaphore, watch};
 
 use crate::deregistration::{self, WithdrawalHistory};
 use crate::feed::ChangeFeed;
+use crate::health_check::ProbeSlots;
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
 use crate::subscriber::{self, ListReads, SubscriberSource};
@@ -29,12 +30,12 @@ const INDEX_REST_FACTOR: u32 = 9;
 const MAX_CONCURRENT_LOOKUPS: usize = 128;
 /// A search can read the content of every config in a namespace.
 const MAX_CONCURRENT_SEARCHES: usize = 2;
+/// The memory for encoded lists that readers share. A list that does not fit is encoded for each request.
+const LIST_CACHE_BYTES: usize = 32 << 20;
 
 /// The settings of the catalog.
 #[derive(Clone, Debug)]
 pub struct CatalogConfig {
-    /// The maximum size of all encoded lists that are kept for further readers, in bytes.
-    pub list_cache_bytes: usize,
     /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
     pub empty_service_timeout: Duration,
     /// The networks that the health checks of remote clients may reach. If it is empty, they reach all but loopback
@@ -59,16 +60,20 @@ pub struct Catalog {
     pub list_reads: ListReads,
     fork_changes: watch::Sender<()>,
     pub(crate) lookup_permits: Arc<Semaphore>,
+    pub(crate) probe_slots: ProbeSlots,
     search_permits: Arc<Semaphore>,
 }
 
 /// The party in whose name a write is made.
 #[derive(Clone, Copy)]
 pub enum Author<'c> {
-    /// A client, whose rights are checked.
+    /// A client, whose permissions are checked.
     Client(&'c Caller),
-    /// The server itself, for example when the time of a temporary change is over.
+    /// The server itself.
     Server,
+    /// The server, at the cost of the account with this name, as when the time of a temporary change is over. A site link
+    /// pays in the same way.
+    ServerFor(&'c str),
 }
 
 /// A command that was applied.
@@ -84,7 +89,7 @@ impl Catalog {
         member.add_instance_observer(feed.clone());
         let catalog = Arc::new(Catalog {
             index: DirectoryIndex::new(member.clone(), feed.clone()),
-            lists: ListCache::new(config.list_cache_bytes),
+            lists: ListCache::new(LIST_CACHE_BYTES),
             withdrawals: Arc::default(),
             services: Mutex::default(),
             sources: Mutex::default(),
@@ -92,6 +97,7 @@ impl Catalog {
             list_reads: ListReads::default(),
             fork_changes: watch::Sender::new(()),
             lookup_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LOOKUPS)),
+            probe_slots: ProbeSlots::default(),
             search_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_SEARCHES)),
             member,
             config,
@@ -124,7 +130,7 @@ impl Catalog {
         self.changes.subscribe()
     }
 
-    /// The present listings of all directories, in no order. The caller of this function checks the patterns of its
+    /// The present listings of all directories, in no order. The caller of this function checks the scopes of its
     /// clients. Blocks.
     pub fn listings(&self) -> Vec<Arc<Listing>> {
         self.index.listings(|_| true)
@@ -222,6 +228,7 @@ impl Catalog {
         let command = match author {
             Author::Client(caller) => caller.command(action),
             Author::Server => Command::of_server(action),
+            Author::ServerFor(account) => Command::of_server_for(account, action),
         };
         let outcome = self.member.propose_for_instance(command).await?;
         match outcome.result {

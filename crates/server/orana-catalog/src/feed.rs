@@ -1,5 +1,5 @@
-//! The one feed of changes. The state calls it while it is locked, so it only notes what has changed. Changes
-//! that come together are reported together.
+//! The change feed from the state to the catalog. The state calls it while locked, so it only records what has changed.
+//! Changes that arrive together are reported together.
 
 use orana_core::Category;
 use orana_core::registry::tree;
@@ -22,8 +22,8 @@ pub(crate) struct ChangeFeed {
     pub(crate) configs: ConfigWatches,
 }
 
-/// The directories that have changed, in the order of the writes. A lookup in a table would miss the
-/// processor's cache and slow each write.
+/// The directories that have changed, in the order of the writes. A lookup in a table would miss the CPU cache and slow
+/// each write.
 #[derive(Default)]
 pub(crate) struct MarkQueue {
     /// Any directory may have changed.

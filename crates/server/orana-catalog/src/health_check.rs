@@ -8,6 +8,7 @@
 //! An instance has the check of its setting. Without one, an instance of a Nacos client has that of its cluster.
 
 mod authors;
+mod on_demand;
 mod probe;
 mod reach;
 
@@ -22,6 +23,8 @@ use orana_state::{ClientProtocol, RejectionReason, ServiceDirectory};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
+pub(crate) use self::on_demand::ProbeSlots;
+pub use self::on_demand::{HttpProbe, ProbeOutcome};
 use self::probe::CheckResult;
 use self::reach::AllowedTargets;
 use crate::{Author, Catalog, CatalogError, DEFAULT_CLUSTER, EntryRole, Instance, Listing, ServiceId};

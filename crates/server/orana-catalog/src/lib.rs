@@ -4,10 +4,10 @@
 //! The catalog is a view of the replicated state, never a second store:
 //!
 //! ```text
-//!  state ─▶ feed.rs ─┬─▶ index/ ─▶ Listing ─┬─▶ listed() ─▶ front-ends, with a cache of encoded lists
+//!  state ─▶ feed.rs ─┬─▶ index/ ─▶ Listing ─┬─▶ listed() ─▶ adapters, with a cache of encoded lists
 //!                    │                      └─▶ Snapshot of all Services ─▶ operators
 //!                    └─▶ config/watches.rs ─▶ listeners of configurations
-//!  front-end ─▶ register, change_setting, ConfigPlan ─▶ command ─▶ state
+//!  adapter ─▶ register, change_setting, ConfigPlan ─▶ command ─▶ state
 //! ```
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
@@ -33,14 +33,15 @@ pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
     ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, ListenerSource, MAX_CONFIG_BYTES,
-    NewContent, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StoredVersion, Version,
-    canary_history, check_permissions, has_document, history, latest_attributes, latest_change, offered_document,
-    recorded_writes, recorded_writes_at,
+    NewContent, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StageAudience, StoredVersion,
+    Version, canary_history, check_permissions, has_document, history, latest_attributes, latest_change,
+    offered_document, recorded_writes, recorded_writes_at,
 };
 pub use deregistration::{
     ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,
 };
 pub use error::CatalogError;
+pub use health_check::{HttpProbe, ProbeOutcome};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
     DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListAudience, ListReader, ListedEntry,
@@ -52,6 +53,7 @@ pub use orana_state::CorruptRecord;
 pub use service::{
     ClusterSettings, Consumer, ConsumerGroup, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector,
     Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
+    protected_spelling,
 };
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;

@@ -72,15 +72,15 @@ impl Namespace {
     /// # Errors
     /// If a record cannot be read.
     pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, CorruptRecord> {
-        let state = &snapshot.state;
+        let state = snapshot.state();
+        let counts = snapshot.service_counts();
         let released = ConfigId::with_canary_release(state, None);
         let has_configs = |namespace: &&str| {
             let mut groups = state.record_names(Area::Configs, &[namespace]);
             groups.any(|group| state.records(Area::Configs, &[namespace, group]).next().is_some())
         };
         let of_configs = state.record_names(Area::Configs, &[]).filter(has_configs);
-        let used = snapshot
-            .service_counts()
+        let used = counts
             .keys()
             .map(|namespace| &**namespace)
             .chain(of_configs)

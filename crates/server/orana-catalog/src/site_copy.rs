@@ -48,6 +48,11 @@ impl OfferedEntry {
         self.registration.kind
     }
 
+    /// `None` if it is persistent.
+    pub fn lease(&self) -> Option<orana_state::LeaseId> {
+        self.registration.lease
+    }
+
     /// Its facts with the setting. The metadata of a provider lack what its URL says.
     pub fn record(&self) -> InstanceRecord {
         let mut record = self.registration.record(&self.address);
@@ -211,7 +216,7 @@ pub fn make_site_copy(
     };
     let is_provider = kind == InstanceKind::DubboProvider;
     if is_provider || dubbo_category(&ServiceId::of_directory(directory, None)).is_some() {
-        // A Dubbo consumer of Nacos makes its URL of the metadata.
+        // A Dubbo consumer that uses Nacos builds the provider URL from the metadata.
         let (protocol, category) = (record.metadata.get("protocol"), record.metadata.get("category"));
         if protocol.is_some_and(|protocol| is_reserved_protocol(protocol))
             || category.is_some_and(|category| category != Category::Providers.name())

@@ -39,7 +39,7 @@ pub struct LinkRecord {
 }
 
 /// The lease that owns the instances copied from a site.
-#[derive(PartialEq, Serialize, Deserialize)]
+#[derive(Serialize, Deserialize)]
 struct LinkLease(LeaseId);
 
 /// Exists while a site does not respond.
@@ -146,13 +146,6 @@ impl LinkRecord {
             .chain(state.record_names(Area::SiteOutages, &[]));
         let removed = names.filter(|name| LinkRecord::version(state, name).is_none());
         removed.map(str::to_owned).collect()
-    }
-
-    /// The site whose copies a lease owns.
-    pub fn site_of_lease(state: &State, lease: LeaseId) -> Option<&str> {
-        let mut records = state.records(Area::SiteLeases, &[]);
-        let found = records.find(|record| LinkLease::from_bytes(&[record.name], record.data) == Ok(LinkLease(lease)));
-        found.map(|record| record.name)
     }
 }
 

@@ -1,4 +1,4 @@
-//! The clients that follow a list or a configuration, whichever protocol and member they use.
+//! The clients that subscribe to a list or listen to a config, whichever protocol and member they use.
 
 pub(crate) mod clients;
 mod index;
@@ -24,7 +24,7 @@ pub use self::index::SubscriberIndex;
 pub use self::list_reads::{ListRead, ListReads};
 use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 
-/// Of the questions between members.
+/// The topic of this module's queries between members.
 pub(crate) const TOPIC: &str = "catalog";
 
 const MAX_LABEL_BYTES: usize = 100;
@@ -40,7 +40,7 @@ pub struct ClientLabel {
     pub version: Option<String>,
 }
 
-/// A client that follows a list.
+/// A client that subscribes to a list of instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
     /// Its protocol.
@@ -60,19 +60,19 @@ pub struct Subscriber {
     pub selector: Option<ServiceSelector>,
 }
 
-/// A subscriber with the directories that it follows.
+/// A subscriber with the directories that it subscribes to.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ClientSubscriptions {
     /// The client.
     pub subscriber: Subscriber,
-    /// Positions in the list of the question.
+    /// Indexes into the directories of the query.
     pub directories: Vec<usize>,
 }
 
 /// The subscribers of all members.
 #[derive(Debug, Default)]
 pub struct SubscriberReport {
-    /// For each directory of the question, sorted by protocol and address.
+    /// The subscribers of each directory in the query, sorted by protocol and address.
     pub by_directory: Vec<Vec<Arc<Subscriber>>>,
     /// The addresses of the members that did not answer.
     pub unresponsive_members: Vec<String>,
@@ -91,7 +91,7 @@ struct MemberSubscribers {
     is_overloaded: bool,
 }
 
-/// A client that follows a configuration.
+/// A client that listens to a config.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ConfigListener {
     /// Its protocol.
@@ -102,6 +102,8 @@ pub struct ConfigListener {
     pub label: ClientLabel,
     /// Whether it has the latest change. A ZooKeeper client has it when it watches again.
     pub is_current: bool,
+    /// Why it cannot use the latest change. Only clients of the HTTP API report that.
+    pub rejection: Option<String>,
     /// What decides which release it gets; `None` if its protocol has no canary releases.
     pub client: Option<crate::ConfigClient>,
 }
@@ -123,7 +125,7 @@ pub trait SubscriberSource: Send + Sync {
     }
 }
 
-/// A question to each member.
+/// A query that is sent to each member.
 #[derive(Serialize, Deserialize)]
 enum Query {
     Subscribers {
@@ -230,8 +232,8 @@ impl Catalog {
         self.sources.lock().push(source);
     }
 
-    /// The clients of all members that follow these directories. A member that has not applied `revision` counts
-    /// as silent.
+    /// The clients of all members that subscribe to these directories. A member that has not applied `revision` counts
+    /// as unresponsive.
     pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: i64) -> SubscriberReport {
         let query = Query::Subscribers {
             directories: directories.to_vec(),
@@ -309,11 +311,12 @@ impl Catalog {
         self.sources.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
-    fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
+    /// The clients of this member that subscribe to these directories. Blocks.
+    pub fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         let is_in_eureka_list = |directory: &ServiceDirectory| {
             directory.namespace.is_public() && tree::is_application_directory(&directory.path) && {
                 let listing = self.index.listing(directory);
-                // A drained instance was in the list until its clients have polled.
+                // Polling clients keep a drained instance in their list until they poll again.
                 let is_plain = |instance: &Instance| instance.is_drained && !instance.is_dubbo_application();
                 listing.instances().any(is_plain) || !listing.listed(ListReader::Eureka).is_empty()
             }
@@ -329,7 +332,8 @@ impl Catalog {
         found
     }
 
-    fn own_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+    /// The clients of this member that listen to a config. Blocks.
+    pub fn own_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
         let mut listeners = self.feed.configs.listeners(config);
         for source in self.sources() {
             listeners.extend(source.listeners(config));
@@ -371,7 +375,7 @@ impl MemberQueryHandler for Catalog {
             }
             Query::Subscribers { directories, .. } => postcard::to_allocvec(&MemberSubscribers {
                 subscriptions: self.own_subscribers(&directories),
-                // Second, so that a client that has just left the subscriptions is counted here.
+                // This comes second, so that a client that has just left the subscriptions is counted here.
                 missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
                 is_overloaded: self.member.is_overloaded(Instant::now()),
             }),

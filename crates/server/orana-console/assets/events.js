@@ -76,7 +76,7 @@ export function followChanges() {
       loadedAt = new Date();
     } catch {
       offline.hidden = false;
-      offline.lastElementChild.textContent = loadedAt.toLocaleTimeString();
+      offline.querySelector('span').textContent = loadedAt.toLocaleTimeString();
       await new Promise(resume => setTimeout(resume, 4 * MIN_INTERVAL));
       isStale = true;
     }

@@ -7,8 +7,9 @@ export function showLocalTimes(root) {
   for (const element of root.querySelectorAll('time[datetime]')) {
     const time = new Date(element.dateTime);
     const day = time.toDateString() === today ? {} : { month: 'short', day: 'numeric' };
+    const seconds = element.hasAttribute('data-seconds') ? { second: '2-digit' } : {};
     element.title = time.toLocaleString(language, { dateStyle: 'medium', timeStyle: 'long' });
-    element.textContent = time.toLocaleString(language, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23', ...day });
+    element.textContent = time.toLocaleString(language, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23', ...seconds, ...day });
   }
 }
 

@@ -5,9 +5,9 @@ use orana_core::Timestamp;
 
 /// What the server tells the console about one request of a browser.
 pub struct ConsoleContext {
-    /// A client of the API with the rights of the browser's user.
+    /// A client of the API with the permissions of the browser's user.
     pub api: ApiClient,
-    /// Whether patterns limit these rights to some services or namespaces.
+    /// Whether scopes limit these permissions to some services or namespaces.
     pub is_limited: bool,
     /// Whether the browser uses TLS.
     pub is_encrypted: bool,

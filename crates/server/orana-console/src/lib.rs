@@ -23,6 +23,7 @@ mod link;
 mod number;
 mod page;
 mod pages;
+mod permissions;
 mod request;
 mod serve;
 mod ui;
@@ -33,7 +34,11 @@ pub use serve::{ask_for_login, serve};
 
 /// Whether a client that has not logged in may use the path.
 pub fn is_public(path: &str) -> bool {
-    matches!(path, "/login" | "/setup" | "/preferences" | "/favicon.ico") || path.starts_with("/assets/")
+    let is_login = matches!(
+        path,
+        "/login" | "/login/oidc" | orana_api::sso::OIDC_CALLBACK_PATH | "/setup"
+    );
+    is_login || matches!(path, "/preferences" | "/favicon.ico") || path.starts_with("/assets/")
 }
 
 /// Whether the path belongs to a page.

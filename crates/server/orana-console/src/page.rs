@@ -47,7 +47,7 @@ pub(crate) struct Review {
     pub(crate) title: Html,
     pub(crate) concerns_server: bool,
     pub(crate) subtitle: Html,
-    /// Effect, findings and fields.
+    /// Effect, warnings and fields.
     pub(crate) body: Html,
     /// A rejection of the change or of its dry run.
     pub(crate) problem: Option<Box<Problem>>,

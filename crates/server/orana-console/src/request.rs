@@ -34,11 +34,15 @@ pub(crate) struct PageRequest {
     pub(crate) query: FormValues,
     /// Empty unless the method is POST.
     pub(crate) form: FormValues,
+    /// The header `Cookie`.
+    pub(crate) cookies: String,
     pub(crate) session: Session,
     /// The id of the namespace that the page shows. Pages are only opened if it exists.
     pub(crate) namespace: String,
     /// Those that the user may see.
     pub(crate) namespaces: Vec<Namespace>,
+    /// Whether the scopes of the user exclude changes to the service or configuration that the page shows.
+    pub(crate) subject_is_read_only: bool,
     pub(crate) now: Timestamp,
     pub(crate) calls: Mutex<CallLog>,
 }
@@ -50,6 +54,8 @@ pub(crate) struct CallLog {
     pub(crate) commands: Vec<String>,
     /// The latest `Set-Cookie` of the API. It starts, extends or ends the session.
     pub(crate) cookie: Option<HeaderValue>,
+    /// A `Set-Cookie` of the page itself.
+    pub(crate) own_cookie: Option<String>,
 }
 
 // Values
@@ -73,6 +79,11 @@ impl PageRequest {
     /// A value that is not empty.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         Some(self.value(name).to_owned()).filter(|value| !value.is_empty())
+    }
+
+    pub(crate) fn cookie(&self, name: &str) -> Option<&str> {
+        let mut cookies = self.cookies.split("; ");
+        cookies.find_map(|cookie| cookie.strip_prefix(name)?.strip_prefix('='))
     }
 
     /// Whether a check box is set.
@@ -117,9 +128,9 @@ impl PageRequest {
         self.session.role >= Some(Role::Operator)
     }
 
-    /// Whether the user may change something in the namespace of the page.
+    /// Whether the user may change what the page shows.
     pub(crate) fn may_operate(&self) -> bool {
-        self.may_operate_in(&self.namespace)
+        self.may_operate_in(&self.namespace) && !self.subject_is_read_only
     }
 
     /// This only decides what a page offers. The API checks each change.

@@ -108,9 +108,11 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
         path: head.uri.path().to_owned(),
         query,
         form,
+        cookies: header_text(head, header::COOKIE),
         session: Session::default(),
         namespace: DEFAULT_NAMESPACE.to_owned(),
         namespaces: Vec::new(),
+        subject_is_read_only: false,
         calls: Default::default(),
     };
     request.session = request.call_quietly(&GetSession::default()).await?;
@@ -121,6 +123,7 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
     if let Some(id) = pages::named_namespace(&request).or(first) {
         request.namespace = id;
     }
+    request.subject_is_read_only = request.check_subject_is_read_only().await;
     Ok(request)
 }
 
@@ -153,6 +156,10 @@ async fn respond(context: ConsoleContext, head: &Parts, body: &[u8]) -> ApiResul
     // A live update is no activity of the user, so it does not extend the session.
     let is_live_update = header_text(head, header::HeaderName::from_static("sec-fetch-dest")) == "empty";
     if !is_live_update && let Some(cookie) = request.calls().cookie.take() {
+        response.headers_mut().append(header::SET_COOKIE, cookie);
+    }
+    let own_cookie = request.calls().own_cookie.take();
+    if let Some(cookie) = own_cookie.and_then(|cookie| HeaderValue::try_from(cookie).ok()) {
         response.headers_mut().append(header::SET_COOKIE, cookie);
     }
     Ok(response)

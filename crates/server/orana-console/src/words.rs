@@ -45,6 +45,8 @@ const TOPICS: &[TopicFile] = topics![
     "cluster",
     "sites",
     "clients",
+    "incidents",
+    "rollouts",
     "access",
 ];
 

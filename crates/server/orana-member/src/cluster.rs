@@ -104,7 +104,7 @@ pub(crate) struct ClusterMember {
     /// Whether the leader, if it is another member, did not answer the last report, had no quorum, or does not reach
     /// this member.
     is_leader_isolated: AtomicBool,
-    /// Set while the majority has been missing for longer than an election takes.
+    /// Set while quorum has been missing for longer than an election takes.
     rejects_writes: AtomicBool,
     /// The last time at which that was so, or the start.
     outage_at: Mutex<Instant>,
@@ -223,7 +223,7 @@ impl ClusterMember {
         }
     }
 
-    /// Whether a majority of the members is connected, as far as this member knows.
+    /// Whether a quorum is connected, as far as this member knows.
     pub(crate) fn has_quorum(&self) -> bool {
         match self.raft.leader() {
             _ if self.removal().is_some() => false,

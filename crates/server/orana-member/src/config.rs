@@ -26,7 +26,7 @@ pub struct MemberConfig {
     pub snapshot_log_bytes: u64,
     /// Number of log entries after which a snapshot is written.
     pub snapshot_log_entries: u64,
-    /// Maximum time for which a write waits for a majority of the members.
+    /// Maximum time for which a write waits for a quorum.
     pub write_timeout: Duration,
     /// Interval between two searches for containers and expired TTL nodes.
     pub reap_interval: Duration,
@@ -34,7 +34,7 @@ pub struct MemberConfig {
     pub state_limits: StateLimits,
     /// The memory for the watches and subscriptions of all clients, in bytes.
     pub max_subscription_bytes: usize,
-    /// When the expiry of leases is held back.
+    /// The settings of self-preservation.
     pub mass_expiry: MassExpiryConfig,
     /// Time after which the providers of a lost connection may be hidden. Zero means that they stay listed.
     pub lost_connection_grace: Duration,

@@ -44,6 +44,15 @@ pub enum MemberError {
         /// In bytes.
         limit: u64,
     },
+    /// The state is nearly full, and this account has used its share of the remaining space. The command had no effect.
+    #[error(
+        "write rejected: the registry is nearly full, and this account has added {added} bytes since it passed 80 % of \
+         `max-state-bytes`; the rest is reserved for other accounts, so delete data or raise the setting"
+    )]
+    AccountShareExceeded {
+        /// What the account has added, in bytes.
+        added: u64,
+    },
     /// A namespace has reached its quota. The command had no effect.
     #[error(
         "write rejected: the namespace `{namespace}` holds {used} bytes, and its quota is {quota}; delete data, or \
@@ -90,6 +99,16 @@ pub enum MemberError {
 }
 
 impl MemberError {
+    /// Whether a memory limit has rejected the command, so that it succeeds only after data has been deleted.
+    pub fn is_out_of_space(&self) -> bool {
+        matches!(
+            self,
+            MemberError::StateFull { .. }
+                | MemberError::AccountShareExceeded { .. }
+                | MemberError::QuotaExceeded { .. }
+        )
+    }
+
     /// Returns true if the command may have taken effect or may still do so.
     pub fn is_outcome_unknown(&self) -> bool {
         matches!(self, MemberError::OutcomeUnknown(_))

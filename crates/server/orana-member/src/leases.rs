@@ -95,7 +95,7 @@ impl LeaseDeadlines {
             self.mark_written(deadline);
         }
         drop(deadlines);
-        // The end of its connection would end the instances that the merge is about to write.
+        // Closing the lease's connection would remove the instances that the merge is about to write.
         for (id, deadline) in previous.into_iter().filter(|(_, deadline)| !deadline.is_retained()) {
             let Some(holder) = deadline.take_holder() else {
                 continue;
@@ -132,8 +132,8 @@ impl LeaseDeadlines {
         self.get(id)?.holder.lock().clone()
     }
 
-    /// A leader with quorum has received the report that this member began at `reported`. A lease whose
-    /// confirmation has lapsed gets no new one, because the leader may have ended it in between.
+    /// A leader with quorum has received the report that this member began at `reported`. A lease whose confirmation
+    /// has expired gets no new one, because the leader may have ended it in between.
     pub(crate) fn confirm_renewals(&self, reported: Instant, now: Instant) {
         for deadline in self.deadlines.lock().values() {
             if deadline.is_confirmed(now) {
@@ -142,14 +142,14 @@ impl LeaseDeadlines {
         }
     }
 
-    /// The leader has ended these leases, so their confirmation lapses at once.
+    /// The leader has ended these leases, so their confirmation expires at once.
     pub(crate) fn withdraw_confirmations(&self, ended: &[LeaseId]) {
         for deadline in ended.iter().filter_map(|id| self.get(*id)) {
             deadline.confirmed_ms.store(NEVER_CONFIRMED_MS, Ordering::Relaxed);
         }
     }
 
-    /// The leases with a holder at this member whose confirmation has lapsed.
+    /// The leases with a holder at this member whose confirmation has expired.
     pub(crate) fn unconfirmed(&self, now: Instant) -> Vec<HeldLease> {
         let deadlines = self.deadlines.lock();
         let expired = deadlines.iter().filter(|(_, deadline)| !deadline.is_confirmed(now));
@@ -233,7 +233,7 @@ impl LeaseDeadlines {
         deadline
     }
 
-    /// Prepares a lease whose command is on its way. Returns false if there are too many of them.
+    /// Tracks a lease whose grant has not been applied yet. Returns false if there are too many such leases.
     pub(crate) fn insert_unwritten(&self, id: LeaseId, period_ms: u32, secret: [u8; 16], now: Instant) -> bool {
         // A merge grants a lease whose holder renews this deadline.
         if self.get(id).is_some() {
@@ -339,7 +339,7 @@ impl LeaseDeadlines {
         released.is_some()
     }
 
-    /// The leases that have become silent or are no longer so, with the new value.
+    /// The leases whose clients have started or stopped missing heartbeats, each with its new status.
     pub(crate) fn changed_silences(&self, now: Instant) -> Vec<(LeaseId, bool)> {
         let now_ms = millis(now);
         let deadlines = self.deadlines.lock();
@@ -422,7 +422,7 @@ mod tests {
         assert_eq!(deadlines.changed_silences(at(16)), [(LeaseId(1), true)], "quorum lost");
         deadline.set_heartbeat_status(Some(heartbeat_status(true)));
         assert!(deadlines.changed_silences(at(17)).is_empty());
-        // Another leader does not know when the client was heard last.
+        // A new leader does not know when the client last renewed.
         deadlines.renew_all(at(20));
         assert!(deadlines.changed_silences(at(20)).is_empty());
         assert!(deadlines.start_expired_revocations(at(34)).is_empty());
@@ -520,7 +520,7 @@ mod tests {
     fn a_confirmation_lasts_a_third_of_the_period_and_a_late_one_does_not_close_the_gap() {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
-        // Start of the report, time of its answer, time of the check, and the result.
+        // Each case has the start of the report, the time of its response, the time of the check, and the result.
         for (reported, answered, checked, is_confirmed) in [
             (500, 510, 1_490, true),
             (500, 510, 1_510, false),

@@ -15,7 +15,7 @@ use crate::error::{MemberError, SizeViolation, UnknownOutcome};
 use crate::health::StateCheck;
 use crate::leases::lost_connections::{LossContext, LostConnections};
 use crate::limits::disk_reserve::{DiskPriority, DiskReserve};
-use crate::limits::state_limit::StateGuard;
+use crate::limits::state_limit::{Demand, StateGuard};
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::peer::MemberId;
 use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use, pause_guard};
@@ -46,7 +46,7 @@ pub struct MemberStatus {
     pub last_snapshot: u64,
     /// Number of committed log entries that this member has not applied, as far as it knows.
     pub lag: u64,
-    /// Whether a majority of the members is connected, as far as this member knows.
+    /// Whether a quorum is connected, as far as this member knows.
     pub has_quorum: bool,
     /// Set if this member was removed from its cluster. It serves no clients then. The text tells the operator
     /// what to do.
@@ -181,11 +181,12 @@ impl LocalMember {
             return Err(MemberError::OldLogFormat(needed));
         }
         let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
-        self.admit_size(command, used)
+        self.admit_size(command, used, None)
     }
 
-    /// Rejects a command that is too large by itself, or for a state of `used` bytes.
-    pub(crate) fn admit_size(&self, command: &Command, used: u64) -> Result<usize, MemberError> {
+    /// Rejects a command that is too large by itself, or for a state of `used` bytes. That state is `fork`, or else the
+    /// replicated one.
+    pub(crate) fn admit_size(&self, command: &Command, used: u64, fork: Option<&State>) -> Result<usize, MemberError> {
         let bytes = encoded_bytes(command);
         if bytes > MAX_COMMAND_BYTES {
             return Err(MemberError::TooLarge(SizeViolation::Bytes {
@@ -205,7 +206,18 @@ impl LocalMember {
             state.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
         };
         if let Some(growth) = command.growth(stored_bytes) {
-            self.state_guard.admit(growth, used, bytes as u64)?;
+            let charged = match fork {
+                Some(fork) => fork.charged_bytes(command),
+                None => self.replica.state.read_recursive().charged_bytes(command),
+            };
+            let demand = Demand {
+                used,
+                charged,
+                bytes: bytes as u64,
+            };
+            self.state_guard
+                .admit(growth, demand)
+                .inspect_err(|error| self.state_guard.log_rejection(error, command))?;
         }
         Ok(bytes)
     }

@@ -78,6 +78,9 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         member
             .state_guard
             .review(&member.proposer, member.raft.leader(), Instant::now());
+        if leader.is_own() && member.raft.has_quorum() {
+            member.state_guard.announce_threshold(&member.proposer);
+        }
         let next_log_format = member.cluster.next_log_format();
         if let Some(format) = next_log_format.filter(|_| leader.is_own() && member.raft.has_quorum()) {
             tracing::info!(format, "all members can read this log format: it is used from now on");

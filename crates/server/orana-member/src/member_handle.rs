@@ -160,7 +160,7 @@ impl MemberHandle {
         self.local.replica.lease_deadlines.get(id)
     }
 
-    /// Whether a majority of the members is connected, as far as this member knows.
+    /// Whether a quorum is connected, as far as this member knows.
     pub fn has_quorum(&self) -> bool {
         self.local.cluster.has_quorum()
     }
@@ -177,7 +177,7 @@ impl MemberHandle {
         }
     }
 
-    /// Whether the majority has been missing for longer than an election takes. Writes are rejected at once then.
+    /// Whether quorum has been missing for longer than an election takes. Writes are rejected at once then.
     pub fn has_lost_quorum(&self) -> bool {
         self.local.cluster.has_lost_quorum()
     }
@@ -187,9 +187,9 @@ impl MemberHandle {
         self.local.cluster.connected_for()
     }
 
-    /// Follows a connection. `close` is called at most once, when its client must connect again; it must not
-    /// block. `client` names the client, and must be the same when it comes back. `proxy` is the trusted proxy
-    /// through which the connection has come.
+    /// Tracks a connection, so that it can be shed. `close` is called at most once, when its client must connect again;
+    /// it must not block. `client` names the client, and must be the same when it comes back. `proxy` is the trusted
+    /// proxy through which the connection has come.
     pub fn track_connection(
         &self,
         client: impl Hash,
@@ -212,8 +212,8 @@ impl MemberHandle {
         }
     }
 
-    /// For a client that keeps asking one member until it fails. While [`MemberHandle::is_shedding`], every
-    /// second call fails.
+    /// Sheds polling clients, which stay with one member until a request fails. While [`MemberHandle::is_shedding`],
+    /// every second call fails.
     ///
     /// # Errors
     /// The client must try another member. It is served if it comes back.
@@ -272,8 +272,8 @@ impl MemberHandle {
     /// connection. If the client has resumed the lease elsewhere in the meantime, the holder is replaced.
     pub fn claim_lease(&self, id: LeaseId) {
         let attachments = self.read(|state| state.attachments(id));
-        // A cluster of one has no other members, and `LeaseDeadline::attach` is enough, unless the client was
-        // connected to a member that was removed.
+        // A cluster of one needs only `LeaseDeadline::attach`, unless the client was connected to a member that has
+        // since been removed.
         if attachments > 0 || self.local.raft.has_other_members() {
             lease_claim::submit(&self.local.proposer, id, attachments);
         }
@@ -359,12 +359,12 @@ impl MemberHandle {
         self.local.replica.instance_observers.write().push(observer);
     }
 
-    /// Sets the handler for the questions of [`MemberHandle::query_members`] about `topic`, which is one word.
+    /// Sets the handler for the queries of [`MemberHandle::query_members`] about `topic`, which is one word.
     pub fn set_query_handler(&self, topic: &'static str, handler: Weak<dyn MemberQueryHandler>) {
         self.local.cluster.query_handlers.lock().insert(topic, handler);
     }
 
-    /// Sends a question to all members, this one first. Returns the answer or the failure of each.
+    /// Sends a query to all members, this one first. Returns the response or the error of each.
     pub async fn query_members(&self, topic: &str, query: &[u8]) -> Vec<MemberResponse> {
         self.query_members_within(topic, query, CALL_TIMEOUT).await
     }
@@ -414,8 +414,8 @@ impl MemberHandle {
         self.local.check_writable()
     }
 
-    /// Waits until the member fails because of a fault of the program, and returns the reason. The process must
-    /// end then. A disk that fails is no reason: the member continues when the disk works again.
+    /// Waits until the member fails because of a bug, and returns the reason. The process must then exit. A disk
+    /// failure does not count, because the member continues once the disk works again.
     pub async fn wait_for_failure(&self) -> MemberFailure {
         tokio::select! {
             // Tasks exit when the engine fails, so its error is the root cause.

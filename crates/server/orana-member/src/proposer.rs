@@ -1,7 +1,6 @@
-//! Group commit: joins all waiting commands into one batch, which costs one log entry and one flush. The
-//! next batch fills while the disk writes the current one. A cluster of one proposes it as soon as that write
-//! is done, so the disk stays busy while the previous batch is applied and answered. A leader with followers
-//! waits until its previous entry is applied.
+//! Group commit: combines all waiting commands into one batch, which costs one log entry and one flush. The next batch
+//! fills while the disk writes the current one. A cluster of one proposes it as soon as that write is done, so the disk
+//! stays busy while the previous batch is applied. A leader with followers waits until its previous entry is applied.
 //!
 //! ```text
 //!  submit ─▶ queue ─▶ batch ─┬─▶ leader: one entry with the batches of all members ─▶ log ─▶ Replica::apply
@@ -134,6 +133,7 @@ impl Proposer {
                     | CommandAction::ReportHeartbeatStatus { .. }
                     | CommandAction::Reap(_)
                     | CommandAction::Checkpoint
+                    | CommandAction::SetPressureThreshold(_)
             );
         let priority = if is_essential {
             DiskPriority::Essential
@@ -258,7 +258,7 @@ impl Proposer {
             }
             let current = *leadership.borrow_and_update();
             if current != leader {
-                // A frozen leader never answers.
+                // A frozen leader never responds.
                 outcomes.clear();
             }
             if current != leader || progress.skipped != skipped {
@@ -266,7 +266,8 @@ impl Proposer {
                 proposed = None;
                 unapplied.iter_mut().for_each(|batch| batch.is_sent = false);
                 if !leader.is_own() {
-                    // Their members send them to the next leader. Much later they would be out of date.
+                    // The members that sent these batches resend them to the next leader. If kept here, they would go
+                    // stale.
                     self.queue.lock().forwarded.clear();
                 }
             }
@@ -430,7 +431,7 @@ impl Proposer {
     }
 }
 
-/// Without quorum, clients use their leases before these commands are applied. They wait for any time.
+/// Without quorum, clients use their leases before these commands are applied. The commands therefore never time out.
 pub(crate) fn lease_in_use(action: &CommandAction) -> Option<LeaseId> {
     match action {
         CommandAction::GrantWithId { lease, .. } | CommandAction::Attach { lease, .. } => Some(*lease),

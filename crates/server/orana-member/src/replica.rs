@@ -276,7 +276,7 @@ impl Replica {
                 }
             }
             self.lease_deadlines.disconnect_holders(&current, now, &mut wakeups);
-            // For observers without a client of their own.
+            // This is for observers that have no client of their own.
             self.watches.report_all(current.zxid(), &mut wakeups);
             for observer in self.instance_observers.read().iter() {
                 observer.state_replaced(current.zxid());
@@ -335,7 +335,7 @@ impl Replica {
 
     /// Creates the deadline of a new lease before its id is returned to a client, and follows its changes.
     fn track_lease(&self, state: &State, command: &Command, outcome: &CommandOutcome, now: Instant) {
-        // A client that has just got a lock, or resumed its session, relies on a whole period from now.
+        // A client that has just acquired a lock or resumed its session relies on a full period from now.
         let active = match &command.action {
             CommandAction::Attach { lease, .. } => Some(*lease),
             CommandAction::Write(_) | CommandAction::Multi(_) => command.issuer,
@@ -351,7 +351,7 @@ impl Replica {
                 CommandAction::Grant { period_ms, .. } | CommandAction::GrantWithId { period_ms, .. },
                 Ok(CommandEffect::Granted(id)),
             ) => {
-                // A deadline that a fork has retained can be that of a suspect.
+                // A deadline that a fork has retained may belong to a suspect.
                 let deadline = self.lease_deadlines.insert(*id, *period_ms, now);
                 deadline.follow(state, *id, now);
             }
@@ -401,7 +401,7 @@ pub(crate) struct EntryApplier<'r> {
     leader: EntryLeader,
     /// Index and timestamp of the entry, until they have been passed to the state.
     unopened: Option<(u64, Timestamp)>,
-    /// Of the last command. Those of batches without an effect count, too.
+    /// The position of the last command in the entry, counting the commands of skipped batches.
     position: CommandPosition,
     batches: std::iter::Chain<std::option::IntoIter<&'r CommandBatch>, std::slice::Iter<'r, CommandBatch>>,
     /// Number of the current batch, if this member has sent it.
@@ -498,7 +498,7 @@ impl EntryApplier<'_> {
                 number: origin.number,
             };
             if !state.start_batch(origin.member_id, order) {
-                // A batch that was sent twice is no reason to send others twice.
+                // A duplicate batch is no reason to resend other batches.
                 if is_own && state.is_batch_missing(origin.member_id, order) {
                     applied.send_modify(|applied| applied.skipped += 1);
                 }

@@ -171,7 +171,7 @@ async fn assemble(
             .await
             .map_err(StartError::OtherCluster)?;
     }
-    // Before the first write, which would carry a wrong clock into the log.
+    // This must precede the first write, which could otherwise carry a wrong time into the log.
     let mut health = HealthMonitor::new(cluster_member.clone(), raft.clone(), proposer.clone());
     health.check().await;
     tasks.cluster.spawn_critical("member-health", health.run());

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
 use orana_catalog::ConfigId;
 use orana_core::Timestamp;
-use orana_core::audit::AuditEvent;
+use orana_core::audit::{AuditEvent, RoutingChange, RoutingChangeKind};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
@@ -61,12 +61,18 @@ pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
     entry.configs.iter().filter_map(|path| ConfigId::of_path(path))
 }
 
-/// In `public`, such a write has no entry at all. That of an operator is never routine.
-fn is_routine(entry: &AuditEntry) -> bool {
-    entry.protocol != "http" && !entry.configs.is_empty() && configs_of(entry).all(|id| id.is_generated())
+/// Whether Dubbo applications write this by themselves. The write of an operator is never routine.
+pub(crate) fn is_routine(entry: &AuditEntry) -> bool {
+    let routing = entry.note.event.routing_changes();
+    entry.protocol != "http"
+        && !(entry.configs.is_empty() && routing.is_empty())
+        && configs_of(entry).all(|id| id.is_generated())
+        && routing
+            .iter()
+            .all(|change| change.kind == RoutingChangeKind::MappingAdded)
 }
 
-fn namespaces_of(entry: &AuditEntry) -> BTreeSet<&str> {
+pub(crate) fn namespaces_of(entry: &AuditEntry) -> BTreeSet<&str> {
     let mut namespaces = BTreeSet::from_iter(entry.note.event.namespace());
     for path in &entry.configs {
         namespaces.insert(ConfigId::namespace_of_path(path));
@@ -86,6 +92,7 @@ pub(crate) fn describe_row(state: &State, entry: &AuditEntry, caller: &Caller) -
 
 fn describe_up_to(state: &State, entry: &AuditEntry, caller: &Caller, max_configs: usize) -> api::AuditEntry {
     let lines = ChangedLines::read(state, entry, caller);
+    let event = visible_event(entry, caller);
     api::AuditEntry {
         id: entry.zxid.0.to_string(),
         revision: entry.zxid.0,
@@ -94,9 +101,9 @@ fn describe_up_to(state: &State, entry: &AuditEntry, caller: &Caller, max_config
         protocol: unless_empty(&entry.protocol),
         client: unless_empty(&entry.address),
         session: entry.session.map(|session| session.to_string()),
-        event: Some(entry.note.event.clone()),
-        action: entry.note.event.action().to_owned(),
-        subject: entry.note.event.subject(),
+        action: event.action().to_owned(),
+        subject: event.subject(),
+        event: Some(event),
         namespaces: namespaces_of(entry).into_iter().map(str::to_owned).collect(),
         reason: unless_empty(&entry.note.reason),
         result: if entry.note.event.is_rejection() {
@@ -125,15 +132,55 @@ fn names_hidden_node(state: &State, entry: &AuditEntry) -> bool {
     directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
 }
 
-/// An account with patterns sees its own entries, and those about configurations that it may read. A guest sees none.
+/// An account with scopes sees its own entries, and those about configurations, rules and mappings that it may read. A
+/// guest sees none.
 pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> bool {
     let sees = |path: &Arc<str>| ConfigId::of_path(path).is_some_and(|id| id.is_visible(&[], caller));
     if caller.is_guest() || (names_hidden_node(state, entry) && !caller.overrides_acls()) {
         return false;
     }
+    let routing = entry.note.event.routing_changes();
+    if entry.configs.is_empty() && !routing.is_empty() {
+        return routing.iter().any(|change| sees_routing_change(caller, change));
+    }
     caller.reads_everywhere()
         || entry.user == caller.name()
+        || sees_rollout_or_gate(&entry.note.event, caller)
         || (!entry.configs.is_empty() && entry.configs.iter().all(sees))
+}
+
+/// The server takes most steps of a rollout itself, and the team that owns the config has to see them.
+fn sees_rollout_or_gate(event: &AuditEvent, caller: &Caller) -> bool {
+    match event {
+        AuditEvent::RolloutChanged { config, .. } => {
+            ConfigId::from_name(config).is_ok_and(|id| id.is_visible(&[], caller))
+        }
+        AuditEvent::RolloutPolicyChanged { namespace, .. } | AuditEvent::GateChanged { namespace, .. } => {
+            caller.sees_all_below(namespace, "/")
+        }
+        _ => false,
+    }
+}
+
+fn sees_routing_change(caller: &Caller, change: &RoutingChange) -> bool {
+    caller.sees(&change.namespace, &change.path) && (!change.protected || caller.overrides_acls())
+}
+
+/// The event without the rules and mappings that the caller may not read. Hiding the whole entry instead would let a
+/// client hide its other changes by writing a protected node in the same transaction.
+fn visible_event(entry: &AuditEntry, caller: &Caller) -> AuditEvent {
+    let mut event = entry.note.event.clone();
+    if let AuditEvent::RoutingChanged { changes, count } = &mut event {
+        let listed = changes.len();
+        changes.retain(|change| sees_routing_change(caller, change));
+        *count -= (listed - changes.len()) as u64;
+        if let ([], [config, ..]) = (&changes[..], &entry.configs[..]) {
+            return AuditEvent::ConfigNodeWritten {
+                path: config.to_string(),
+            };
+        }
+    }
+    event
 }
 
 impl AuditQuery {
@@ -150,13 +197,13 @@ impl AuditQuery {
             if words.is_empty() {
                 return true;
             }
-            let note = &entry.note;
+            let event = visible_event(entry, caller);
             let parts = [
                 &*entry.user,
                 &entry.address,
-                note.event.action(),
-                &note.event.subject(),
-                &note.reason,
+                event.action(),
+                &event.subject(),
+                &entry.note.reason,
                 &entry.configs.join(" "),
             ];
             let text = parts.join(" ");

@@ -51,7 +51,7 @@ impl OperationError {
         self.0.code
     }
 
-    /// The same as a finding that does not stop a change.
+    /// The same message as a warning, which does not stop a change.
     pub(crate) fn into_message(self) -> Message {
         let Problem { cause, detail, .. } = *self.0;
         cause.map_or_else(|| detail.into(), |cause| *cause)
@@ -155,7 +155,9 @@ impl From<MemberError> for OperationError {
 fn cause_of(error: &MemberError) -> Message {
     let coded = match error {
         MemberError::NoQuorum | MemberError::NoLeader(_) => message!(NoQuorum, "quorum lost"),
-        MemberError::StateFull { .. } => message!(StateFull, "storage is full"),
+        MemberError::StateFull { .. } | MemberError::AccountShareExceeded { .. } => {
+            message!(StateFull, "storage is full")
+        }
         MemberError::QuotaExceeded { namespace, .. } => {
             message!(QuotaExceeded, "{namespace}", namespace = namespace)
         }

@@ -1,7 +1,7 @@
 //! Ends the things that have a time: drains, temporary changes, and records that are no longer needed.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
@@ -11,7 +11,7 @@ use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
 
-use crate::drains::{DrainRecord, drain_change, drain_id};
+use crate::drains::{DrainRecord, drain_id, end_of_drain};
 use crate::governance::drafts;
 use crate::governance::undo::plan_undo;
 use crate::operations::record_change;
@@ -50,8 +50,11 @@ impl Operations {
     pub(crate) async fn expire(self: &Arc<Self>) {
         for round in 1u64.. {
             tokio::time::sleep(INTERVAL).await;
-            let (drains, revision) = self.member.read(|state| (DrainRecord::all(state).drains, state.zxid()));
+            let (drains, revision) = self
+                .member
+                .read(|state| (DrainRecord::unrestricted(state).drains, state.zxid()));
             self.deregistrations.prune(&drains, revision);
+            self.revision_clock.record(revision.0, Instant::now());
             let now = self.member.expiry_time();
             let is_in_charge = self.member.is_leader() && self.member.has_quorum();
             if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
@@ -72,6 +75,9 @@ impl Operations {
             self.shown_copies.prune(now);
             if is_in_charge {
                 self.remove_old_records(now);
+                if let Err(error) = self.remove_ended_mutes(now).await {
+                    tracing::debug!(%error, "cannot remove the mutes that have ended; retrying");
+                }
             }
         }
     }
@@ -96,7 +102,7 @@ impl Operations {
         for drain in drains {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
-                let mut change = drain_change(&self.catalog.snapshot().await?, &drain.id(), vec![removal]);
+                let mut change = end_of_drain(&self.catalog.unrestricted_view().await?, &drain.id(), removal);
                 let event = AuditEvent::DrainEnded(drain_id(&drain.id()));
                 change.note = Some(AuditNote::new(event, Some(reason)));
                 // A rejection means that an operator has just changed or ended the drain.
@@ -117,16 +123,27 @@ impl Operations {
 
     async fn revert(&self, timer: &Timer) -> OperationResult<()> {
         let mut plan = ConfigPlan::default();
-        let event = {
+        let (event, account) = {
             let state = self.member.clone_state();
             let undo = plan_undo(&state, timer.created, AuditEvent::ChangeReverted)?;
             undo.add_to(&mut plan, &state, &[], Author::Server)?;
-            undo.event
+            (
+                undo.event,
+                state
+                    .audit_entry(timer.created)
+                    .map(|entry| entry.user)
+                    .unwrap_or_default(),
+            )
         };
         let note = AuditNote::new(event, Some("its duration has elapsed"));
-        match self.catalog.commit(Author::Server, note, plan).await {
+        match self.catalog.commit(Author::ServerFor(&account), note, plan).await {
             // A text has just changed. The next round plans the revert again.
             Ok(_) | Err(CatalogError::Replaced(_)) => Ok(()),
+            // It is tried again, but one account's lack of space must not hold up the reverts of the others.
+            Err(CatalogError::Unavailable(error)) if error.is_out_of_space() => {
+                tracing::debug!(change = timer.created.0, %error, "cannot revert a temporary change yet");
+                Ok(())
+            }
             Err(error) => Err(error.into()),
         }
     }

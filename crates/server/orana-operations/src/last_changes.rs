@@ -177,12 +177,12 @@ impl ChangeFilter {
             NamespacePart::Rules => self.add(ChangeKey::Rules(namespace)),
             NamespacePart::Service(id) => {
                 let namespace = Some(namespace.to_owned());
-                services = ServiceRef::new(id, &namespace, &None).visible_candidates(snapshot, caller);
+                services = ServiceRef::new(id, &namespace, &None).find_all(snapshot);
             }
             NamespacePart::Application(name) => {
                 self.add(ChangeKey::Rules(namespace));
                 services.extend(snapshot.involving(name).cloned());
-                services.retain(|service| *service.id.namespace == *namespace && service.is_visible(caller));
+                services.retain(|service| *service.id.namespace == *namespace);
             }
         }
         for service in services.iter().filter(|service| may_read_details(service, caller)) {
@@ -199,13 +199,13 @@ impl Operations {
     /// # Errors
     /// If the server stops.
     pub async fn change_filter(&self, caller: &Caller, subject: &ChangeSubject) -> OperationResult<ChangeFilter> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let mut filter = ChangeFilter::default();
         filter.add(ChangeKey::Settings);
         match subject {
             ChangeSubject::Audit => filter.has_audit_log = !caller.is_guest(),
             ChangeSubject::Node(node) if path::is_valid(node) && caller.sees(PUBLIC_NAMESPACE, node) => {
-                // The change of an instance is reported for its directory.
+                // A change to an instance is reported under its directory.
                 let directory = Some(path::parent(node)).filter(|parent| is_service_directory(parent));
                 let namespace = PUBLIC_NAMESPACE;
                 for path in std::iter::once(node.as_str()).chain(directory) {
@@ -214,7 +214,7 @@ impl Operations {
             }
             ChangeSubject::Config(name) => {
                 if let Ok(id) = ConfigId::from_name(name)
-                    && id.is_visible(&snapshot.named_by_rule(&id), caller)
+                    && snapshot.shows_config(&id)
                 {
                     filter.add(ChangeKey::Config(&id));
                 }

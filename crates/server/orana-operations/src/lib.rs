@@ -5,10 +5,10 @@
 //!  (&Caller, request of orana-api) ─▶ Operations ─▶ decision over a Snapshot ─▶ command ─▶ response of orana-api
 //! ```
 //!
-//! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its patterns.
-//! Services and configurations come from `orana-catalog`, to which this crate adds the effect of rules. Drains,
-//! drafts, accounts and the audit log are in the replicated state. Each member has its own event log and
-//! statistics, and `members.rs` joins them.
+//! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its scopes. Services and
+//! configurations come from `orana-catalog`, to which this crate adds the effect of rules. Drains, drafts, accounts and
+//! the audit log are in the replicated state. Each member has its own event log and statistics, and `members.rs` joins
+//! them.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
@@ -21,7 +21,9 @@ mod events;
 mod expiry;
 #[cfg(test)]
 mod fixture;
+mod gates;
 mod governance;
+mod health_endpoint;
 mod inventory;
 mod last_changes;
 mod limits;
@@ -39,11 +41,12 @@ mod server_problems;
 mod sites;
 mod suspects;
 mod tree;
+mod webhooks;
 
 pub use audit::AuditStreamPage;
 pub use error::{OperationError, OperationResult, shorten};
 pub use governance::ConfigPreload;
-pub use inventory::parse_namespace;
+pub use inventory::{ServiceGauges, ServiceMetrics, parse_namespace};
 pub use last_changes::ChangeFilter;
 pub use members::{describe_member_role, describe_state_check};
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

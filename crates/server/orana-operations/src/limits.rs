@@ -14,6 +14,8 @@ pub(crate) struct OperationLimits {
     pub(crate) target_listings: FairQueue,
     /// Describing an entry compares two versions line by line, which can take tens of megabytes.
     pub(crate) audit_reads: FairQueue,
+    /// A survey holds the subscriptions of all clients.
+    pub(crate) surveys: FairQueue,
 }
 
 impl Default for OperationLimits {
@@ -23,6 +25,7 @@ impl Default for OperationLimits {
             transfers: FairQueue::new(2),
             target_listings: FairQueue::new(1),
             audit_reads: FairQueue::new(2),
+            surveys: FairQueue::new(2),
         }
     }
 }

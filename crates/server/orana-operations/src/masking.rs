@@ -34,9 +34,16 @@ pub(crate) fn mask_node_name(name: &str) -> String {
         return MASK.to_owned();
     }
     match name.split_once("%3F").or_else(|| name.split_once('?')) {
-        Some((address, parameters)) if is_secret_name(parameters) => format!("{address}%3F{MASK}"),
+        Some((address, parameters)) if has_secret_parameter(parameters) => format!("{address}%3F{MASK}"),
         _ => name.to_owned(),
     }
+}
+
+/// Short names, such as `sk`, are secret only as a whole name, so each one is checked by itself.
+fn has_secret_parameter(query: &str) -> bool {
+    let query = query.replace("%26", "&").replace("%3D", "=");
+    let mut names = query.split('&').filter_map(|parameter| parameter.split('=').next());
+    is_secret_name(&query) || names.any(is_secret_name)
 }
 
 fn is_secret_line(line: &str) -> bool {
@@ -163,8 +170,12 @@ pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> OperationResu
         return Ok(None);
     }
     let shown_to_viewers = mask_text(before, false);
-    let masked: HashSet<&str> = masked_lines(&shown_to_viewers).map(|(_, line)| line).collect();
-    match added.iter().find(|(_, line)| masked.contains(line)) {
+    // An editor may have reformatted the copy.
+    let without_spaces = |line: &str| String::from_iter(line.split_whitespace());
+    let masked: HashSet<String> = masked_lines(&shown_to_viewers)
+        .map(|(_, line)| without_spaces(line))
+        .collect();
+    match added.iter().find(|(_, line)| masked.contains(&without_spaces(line))) {
         Some(written_back) => Err(OperationError::invalid("content", describe(written_back))),
         None => Ok(added.first().map(describe)),
     }
@@ -203,5 +214,42 @@ mod tests {
                 && masked.ends_with("bypass: 1\nport: 1"),
             "{masked}"
         );
+    }
+
+    #[test]
+    fn the_name_of_a_node_shows_no_credentials_or_secret_parameters() {
+        for (case, name, expected) in [
+            ("no URL", "token-1", "token-1"),
+            ("harmless parameters", "a.B%3Fweight%3D5", "a.B%3Fweight%3D5"),
+            ("a secret parameter", "a.B%3Ftoken%3Ds3%26weight%3D5", "a.B%3F******"),
+            ("a short secret name", "a.B%3Fweight%3D5%26sk%3Ds3", "a.B%3F******"),
+            ("a URL that is not encoded", "a.B?password=s3", "a.B%3F******"),
+            ("credentials", "dubbo%3A%2F%2Fada%3As3%40h", "******"),
+            ("credentials that are not encoded", "ada:s3@h", "******"),
+        ] {
+            assert_eq!(super::mask_node_name(name), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_mask_that_replaces_a_secret_is_rejected_and_another_new_mask_gets_a_warning() {
+        for (case, before, after, expected) in [
+            ("a new secret", "password=s3", "password=s4", "accepted"),
+            ("an old mask", "pwd=******\na=1", "pwd=******\na=2", "accepted"),
+            ("a viewer's copy", "pwd=s3\na=1", "pwd=******\na=2", "rejected"),
+            ("a reformatted copy", "pwd: s3", "pwd: ******", "rejected"),
+            ("other line endings", "pwd=s3\n", "pwd=******\r\n", "rejected"),
+            ("after another mask", "pwd=s3", "a=******\npwd=******", "rejected"),
+            ("a new line", "pwd=s3", "pwd=s3\ntoken=******", "warning"),
+            ("a value that is no secret", "a=1", "a=******", "warning"),
+            ("a new config", "", "pwd=******", "warning"),
+        ] {
+            let outcome = match super::check_masks("shop.properties", before, after) {
+                Ok(None) => "accepted",
+                Ok(Some(_)) => "warning",
+                Err(_) => "rejected",
+            };
+            assert_eq!(outcome, expected, "{case}");
+        }
     }
 }

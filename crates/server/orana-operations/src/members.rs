@@ -1,5 +1,6 @@
-//! Joins the data that each member keeps for itself: journal, statistics and load.
+//! Joins the data that each member keeps for itself: events, statistics and load.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -23,6 +24,9 @@ pub(crate) const TOPIC: &str = "operations";
 #[derive(Serialize, Deserialize)]
 pub(crate) enum MemberQuery {
     Events(EventQuery),
+    /// The deliveries of the changes with these revisions.
+    Deliveries(BTreeSet<i64>),
+    MemberEvents,
     Series(SeriesQuery),
     Load,
     /// Only the leader answers with a row.
@@ -44,6 +48,8 @@ impl MemberQueryHandler for Operations {
     fn respond(&self, question: &[u8]) -> Result<Vec<u8>, CallError> {
         let rows = match serde_json::from_slice(question).map_err(CallError::invalid_message)? {
             MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
+            MemberQuery::Deliveries(revisions) => serde_json::to_vec(&self.deliveries.find(&revisions)),
+            MemberQuery::MemberEvents => serde_json::to_vec(&self.member_log.events(&self.own_name())),
             MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
             MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
             MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, wall_time())),

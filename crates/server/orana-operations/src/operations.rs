@@ -6,8 +6,10 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind, Role};
+use orana_api::timeline::MemberEventKind;
 use orana_api::{ListRequest, ProblemCode};
 use orana_catalog::Catalog;
+use orana_core::Secret;
 use orana_member::panic_policy::spawn_blocking;
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberHandle, MemberQueryHandler, wall_time};
@@ -15,10 +17,11 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
 
+use crate::clients::{RevisionClock, SurveyCache};
 use crate::drains::{Deregistrations, DrainObservations, FollowerContacts, ShownCopies};
-use crate::events::EventLog;
+use crate::events::{DeliveryLog, EventLog, MemberLog, Standing};
 use crate::governance::{ConfigTableCache, RuleCache};
-use crate::inventory::{EvaluationCache, HealthCache};
+use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
@@ -43,11 +46,11 @@ pub struct OperationsConfig {
     /// The same for all other consumers.
     pub plain_apply_time: Duration,
     /// The maximum size of the event log on disk.
-    pub journal_bytes: usize,
+    pub event_log_bytes: usize,
     /// The address of the monitor service.
     pub monitor: Option<SocketAddr>,
     /// The base URL of a Prometheus server with the metrics of Dubbo 3.
-    pub prometheus: Option<String>,
+    pub prometheus: Option<Secret>,
 }
 
 /// A port for clients, for the self-check.
@@ -74,9 +77,14 @@ pub struct Operations {
     pub(crate) config: OperationsConfig,
     pub(crate) protocol_load: ProtocolLoad,
     pub(crate) samples: SampleRing,
+    pub(crate) trends: TrendHistory,
     pub(crate) problem_starts: ProblemStarts,
     pub(crate) sites: SiteLinks,
     pub(crate) event_log: Arc<EventLog>,
+    pub(crate) member_log: MemberLog,
+    pub(crate) deliveries: Arc<DeliveryLog>,
+    pub(crate) surveys: SurveyCache,
+    pub(crate) revision_clock: RevisionClock,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
     pub(crate) deregistrations: Arc<Deregistrations>,
@@ -101,13 +109,18 @@ impl Operations {
         protocol_load: ProtocolLoad,
         stopping: watch::Receiver<bool>,
     ) -> Arc<Operations> {
-        let event_log = EventLog::new(config.directory.join("instance-journal"), config.journal_bytes);
+        let events = config.directory.join("events");
         let operations = Arc::new(Operations {
             member: catalog.member().clone(),
             samples: SampleRing::default(),
+            trends: TrendHistory::default(),
             problem_starts: ProblemStarts::default(),
             sites: SiteLinks::default(),
-            event_log: Arc::new(event_log),
+            member_log: MemberLog::open(&events),
+            deliveries: Arc::new(DeliveryLog::open(&events)),
+            event_log: Arc::new(EventLog::new(events, config.event_log_bytes)),
+            surveys: SurveyCache::default(),
+            revision_clock: RevisionClock::default(),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),
@@ -129,6 +142,7 @@ impl Operations {
         let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;
         operations.member.set_query_handler(members::TOPIC, handler);
         operations.member.add_instance_observer(operations.event_log.clone());
+        operations.member.add_instance_observer(operations.deliveries.clone());
         operations.member.add_instance_observer(operations.shown_copies.clone());
         operations
             .member
@@ -155,6 +169,9 @@ impl Operations {
         tasks.spawn_restarting("metric-history", self, |operations| async move {
             operations.sample_metrics().await;
         });
+        tasks.spawn_restarting("trend-history", self, |operations| async move {
+            operations.sample_trends().await;
+        });
         tasks.spawn_restarting("member-problems", self, |operations| async move {
             operations.watch_members().await;
         });
@@ -162,7 +179,17 @@ impl Operations {
             loop {
                 tokio::time::sleep(MAX_REUSE_TIME).await;
                 operations.health.prune(Instant::now());
+                operations.surveys.prune(Instant::now());
             }
+        });
+        tasks.spawn_restarting("webhooks", self, |operations| async move {
+            operations.send_webhooks().await;
+        });
+        tasks.spawn_restarting("rollouts", self, |operations| async move {
+            operations.drive_rollouts().await;
+        });
+        tasks.spawn_restarting("readiness-gates", self, |operations| async move {
+            operations.open_gates().await;
         });
         tasks.spawn_graceful("shutdown-flush", self.clone().flush_at_shutdown());
     }
@@ -171,6 +198,7 @@ impl Operations {
         self.stopped().await;
         let saved = self.blocking(|operations| {
             operations.event_log.flush();
+            operations.member_log.record(&[MemberEventKind::Stopped], wall_time());
             operations.statistics.save();
             Ok(())
         });
@@ -206,15 +234,40 @@ impl Operations {
 
     async fn write_events(self: &Arc<Self>) {
         loop {
+            let member_events = self.new_member_events();
+            let must_flush = self.event_log.is_due(wall_time());
+            let must_sample = self.deliveries.is_due(Instant::now());
+            if must_flush || must_sample || !member_events.is_empty() {
+                let written = self.blocking(move |operations| {
+                    if !member_events.is_empty() {
+                        operations.member_log.record(&member_events, wall_time());
+                    }
+                    if must_sample {
+                        operations.deliveries.sample(&operations.catalog);
+                    }
+                    if must_flush {
+                        operations.event_log.flush();
+                    }
+                    Ok(())
+                });
+                if let Err(error) = written.await {
+                    tracing::warn!(%error, "cannot write the event log");
+                }
+            }
             tokio::time::sleep(EVENTS_INTERVAL).await;
-            if !self.event_log.is_due(wall_time()) {
-                continue;
-            }
-            let event_log = self.event_log.clone();
-            if let Err(error) = spawn_blocking(move || event_log.flush()).await {
-                tracing::warn!(%error, "cannot write the event log");
-            }
         }
+    }
+
+    fn new_member_events(&self) -> Vec<MemberEventKind> {
+        // The record of a clean shutdown has to be the last one.
+        if *self.stopping.borrow() {
+            return Vec::new();
+        }
+        let is_in_cluster = self.member.has_other_members();
+        self.member_log.observe(Standing {
+            is_leader: is_in_cluster && self.member.is_leader(),
+            has_quorum: is_in_cluster.then(|| self.member.has_quorum()),
+        })
     }
 
     pub(crate) fn pages(&self, request: &impl ListRequest) -> PageSelector {

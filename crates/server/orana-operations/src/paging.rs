@@ -1,4 +1,4 @@
-//! Sorts a list and selects a page of it.
+//! Sorts a list and selects one page of it.
 
 use std::cmp::Ordering;
 

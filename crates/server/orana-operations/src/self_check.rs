@@ -19,7 +19,7 @@ use orana_state::State;
 use orana_wire::zookeeper::data::session_password;
 
 use crate::audit::{AuditQuery, configs_of};
-use crate::inventory::{describe_protocol_kind, visible_services};
+use crate::inventory::{describe_protocol_kind, services_in};
 use crate::{ClientPort, OperationResult, Operations};
 
 const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);
@@ -198,7 +198,7 @@ fn check_port(port: &ClientPort, policy: &AccessPolicy, has_administrator: bool)
     }
 }
 
-/// The self-check has its own findings on the state and on the administrator.
+/// The self-check has its own warnings on the state and on the administrator.
 fn check_member(problem: &OpenProblem) -> Option<Diagnostic> {
     let show_members = || message!(HintShowMembers, "`orana cluster` shows the members.");
     let (text, hint) = match problem.kind {
@@ -428,7 +428,13 @@ fn check_writers(state: &State, caller: &Caller, now: Timestamp) -> Vec<Diagnost
         ..AuditQuery::default()
     };
     let writes = recent.search(state, caller, |entry| {
-        configs_of(entry).any(|id| !id.is_generated()) && !matches!(&*entry.protocol, "" | "http")
+        let has_rule_url = entry
+            .note
+            .event
+            .routing_changes()
+            .iter()
+            .any(|change| !change.kind.is_mapping());
+        (has_rule_url || configs_of(entry).any(|id| !id.is_generated())) && !matches!(&*entry.protocol, "" | "http")
     });
     let clients: BTreeSet<_> = writes.iter().map(|entry| (&entry.address, &entry.protocol)).collect();
     let describe = |(client, protocol): (&String, &String)| {
@@ -446,8 +452,8 @@ fn check_writers(state: &State, caller: &Caller, now: Timestamp) -> Vec<Diagnost
     clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
 }
 
-fn check_releases(snapshot: &Snapshot, caller: &Caller) -> Option<Diagnostic> {
-    let services = visible_services(snapshot, caller, None);
+fn check_releases(snapshot: &Snapshot) -> Option<Diagnostic> {
+    let services = services_in(snapshot, None);
     let processes = services
         .iter()
         .flat_map(|service| service.providers().chain(service.registered_consumers.iter()));
@@ -533,17 +539,17 @@ impl Operations {
                 message!(HintOpenMonitor, "Restrict access to this port with a firewall."),
             ));
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
             for protocol in &operations.access.policy().plain_logins {
                 let ports = &operations.config.ports;
-                diagnostics.push(check_plain_logins(*protocol, ports, &snapshot.state, wall_time()));
+                diagnostics.push(check_plain_logins(*protocol, ports, snapshot.state(), wall_time()));
             }
-            diagnostics.extend(check_secrets(&snapshot.state));
-            diagnostics.extend(check_imported_sessions(&snapshot.state));
-            diagnostics.extend(check_writers(&snapshot.state, &caller, wall_time()));
-            diagnostics.extend(check_releases(&snapshot, &caller));
+            diagnostics.extend(check_secrets(snapshot.state()));
+            diagnostics.extend(check_imported_sessions(snapshot.state()));
+            diagnostics.extend(check_writers(snapshot.state(), &caller, wall_time()));
+            diagnostics.extend(check_releases(&snapshot));
             diagnostics.sort_by_key(|diagnostic| diagnostic.level);
             Ok(SelfCheck {
                 revision: snapshot.revision,

@@ -12,7 +12,7 @@ use orana_member::MemberError;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
 
-use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
+use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
@@ -60,8 +60,8 @@ impl Operations {
         caller: &Caller,
         request: ListSuspects,
     ) -> OperationResult<SuspectList> {
-        let snapshot = self.catalog.snapshot().await?;
-        let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        let snapshot = self.catalog.view(caller).await?;
+        let mut services = services_in(&snapshot, request.namespace.as_deref());
         services.retain(|service| may_read_details(service, caller));
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -89,7 +89,7 @@ impl Operations {
         if self.member.is_provisional() {
             return Err(MemberError::NoQuorum.into());
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let services = match &request.service {
             Some(id) => vec![find_service(
                 &snapshot,
@@ -97,7 +97,7 @@ impl Operations {
                 ServiceRef::new(id, &request.namespace, &None).for_change(),
             )?],
             None => {
-                let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+                let mut services = services_in(&snapshot, request.namespace.as_deref());
                 services.retain(|service| service.is_writable(caller));
                 services
             }
@@ -108,7 +108,7 @@ impl Operations {
             namespace: request.namespace.clone(),
         };
         let suspects = self
-            .blocking(move |_| Ok(find_suspects(&snapshot.state, &services)))
+            .blocking(move |_| Ok(find_suspects(snapshot.state(), &services)))
             .await?;
         let mut by_lease: BTreeMap<LeaseId, BTreeSet<ServiceDirectory>> = BTreeMap::new();
         let mut released = 0;

@@ -92,7 +92,7 @@ pub enum ServerError {
     /// The member could not start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// A fault of the program. After a failure of the disk, the server runs on.
+    /// A bug. A disk failure does not stop the server.
     #[error("server stopped because of a bug: {0}; acknowledged writes are safe; restart the server")]
     Failed(MemberFailure),
     /// An operator has requested a resync, which happens at the next start.

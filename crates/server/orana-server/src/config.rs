@@ -17,7 +17,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
-use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind};
+use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind, SsoSettings};
+use orana_core::Secret;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -88,7 +89,7 @@ pub struct ServerConfig {
     pub http_tls: TlsMode,
     /// Whether clients that use TLS need a certificate.
     pub client_certificates: ClientAuthentication,
-    /// Maximum time for which a write waits for a majority of the members.
+    /// Maximum time for which a write waits for a quorum.
     pub write_timeout: Duration,
     /// The data directory.
     pub data: PathBuf,
@@ -110,20 +111,22 @@ pub struct ServerConfig {
     pub anonymous: Option<Vec<ProtocolKind>>,
     /// The protocol adapters that accept passwords and tokens without TLS on addresses other than loopback.
     pub plain_logins: Vec<ProtocolKind>,
+    /// The identity providers for single sign-on.
+    pub sso: SsoSettings,
     /// The networks that the health checks of remote clients may reach; empty for all ordinary addresses.
     pub health_check_networks: Vec<ipnet::IpNet>,
-    /// For tests: the clients of loopback ports have the rights of remote ones.
+    /// For tests: the clients of loopback ports have the permissions of remote ones.
     pub test_remote_clients: bool,
     /// Address of Dubbo's `MonitorService`.
     pub monitor: Option<SocketAddr>,
-    /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications.
-    pub prometheus: Option<String>,
+    /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications. It can contain a password.
+    pub prometheus: Option<Secret>,
     /// Time that a Dubbo consumer needs to use a list without a drained instance.
     pub drain_apply_dubbo: Duration,
     /// The same for other consumers.
     pub drain_apply_other: Duration,
     /// Maximum size of the event log of instances.
-    pub journal_bytes: usize,
+    pub event_log_bytes: usize,
     /// Interval at which session expiry is checked.
     pub tick_time: Duration,
     /// Shortest session timeout; [`ServerConfig::min_session_timeout`] converts it to a duration.
@@ -134,13 +137,9 @@ pub struct ServerConfig {
     pub mass_expiry_clients: usize,
     /// Percentage of the instances of a service that must remain after a removal on suspicion.
     pub min_remaining_percent: usize,
-    /// Time within which they fall silent; zero for their renewal interval.
-    pub mass_expiry_interval: Duration,
     /// Time after which a service without instances, subscribers and settings is removed. Zero keeps it.
     pub empty_service_timeout: Duration,
-    /// Memory for the encoded lists that clients share.
-    pub list_cache_bytes: usize,
-    /// How long a mass expiry is held back.
+    /// How long self-preservation keeps suspect instances listed.
     pub mass_expiry_hold: Duration,
     /// Time after which the instances of a lost connection are hidden; zero if they stay until their lease ends.
     pub lost_connection_grace: Duration,
@@ -172,8 +171,6 @@ pub struct ServerConfig {
     pub max_out_queue_bytes: usize,
     /// Maximum bytes queued for all connections together.
     pub max_unread_bytes: usize,
-    /// Maximum number of watches of one connection.
-    pub max_watches_per_connection: usize,
     /// Time in which a new connection must send its first request.
     pub handshake_timeout: Duration,
     /// Time after which a silent connection of a `dubbo://` application is closed; also the period of its
@@ -204,7 +201,7 @@ pub struct ServerConfig {
     /// Whether the superuser may change the members of the cluster with ZooKeeper's `reconfig`.
     pub reconfig: bool,
     /// `user:base64(sha1(user:password))` of the superuser, which passes every access check.
-    pub super_digest: Option<String>,
+    pub super_digest: Option<Secret>,
 }
 
 /// The settings with the origin of each value.
@@ -243,7 +240,6 @@ impl ServerConfig {
     /// The settings of the catalog.
     pub(crate) fn catalog(&self) -> orana_catalog::CatalogConfig {
         orana_catalog::CatalogConfig {
-            list_cache_bytes: self.list_cache_bytes,
             empty_service_timeout: self.empty_service_timeout,
             health_check_networks: self.health_check_networks.as_slice().into(),
             site: self.site.clone(),
@@ -301,6 +297,8 @@ impl ServerConfig {
             ("peers", !self.peers.is_empty()),
             ("peer", self.peer.is_some()),
             ("anonymous", self.anonymous.is_some()),
+            ("oidc-issuer", self.sso.oidc.is_enabled()),
+            ("ldap-url", self.sso.ldap.is_enabled()),
             (
                 "first-administrator-password-file",
                 self.first_administrator_password_file.is_some(),
@@ -314,6 +312,7 @@ impl ServerConfig {
         AccessPolicy {
             anonymous: self.anonymous_policy(),
             plain_logins: self.plain_logins.clone(),
+            sso: self.sso.clone(),
             has_only_remote_clients: self.test_remote_clients,
         }
     }
@@ -455,6 +454,7 @@ impl Default for ServerConfig {
             backup_keep: 28,
             backup_recipients: Vec::new(),
             first_administrator_password_file: None,
+            sso: SsoSettings::default(),
             log_level: LevelFilter::INFO,
             log_format: LogFormat::Text,
             anonymous: None,
@@ -466,15 +466,13 @@ impl Default for ServerConfig {
             // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
             drain_apply_dubbo: Duration::from_secs(5),
             drain_apply_other: Duration::from_secs(35),
-            journal_bytes: 64 << 20,
+            event_log_bytes: 64 << 20,
             tick_time: Duration::from_secs(2),
             min_session: SessionBound::Ticks(2),
             max_session: SessionBound::Ticks(20),
             mass_expiry_clients: mass_expiry.min_clients,
             min_remaining_percent: mass_expiry.min_remaining_percent,
-            mass_expiry_interval: mass_expiry.interval,
             empty_service_timeout: Duration::from_secs(600),
-            list_cache_bytes: 32 << 20,
             mass_expiry_hold: mass_expiry.hold,
             lost_connection_grace: Duration::from_secs(3),
             provisional_registrations: true,
@@ -495,8 +493,6 @@ impl Default for ServerConfig {
             // Enough for eight connections with a full output queue, or for 25 KiB on each of
             // `max-connections`.
             max_unread_bytes: 512 << 20,
-            // Enough for an admin console that watches four directories of each of 50,000 services.
-            max_watches_per_connection: 250_000,
             handshake_timeout: Duration::from_secs(10),
             // An application of Dubbo 2.7 reconnects within this time after a server restart: it checks the
             // connection every 3 s and registers again 5 to 10 s later.
@@ -615,6 +611,8 @@ impl LoadedConfig {
                 .to_owned()
         } else if let Some(key) = self.backup_setting_without_directory() {
             format!("`{key}` needs `backup-directory`; without it, no backup is scheduled")
+        } else if let Err(problem) = config.sso.oidc.validate().and(config.sso.ldap.validate()) {
+            problem.to_owned()
         } else if min > max {
             let (min, max) = (value::format_duration(min), value::format_duration(max));
             format!("`min-session-timeout` ({min}) must not exceed `max-session-timeout` ({max})")

@@ -21,7 +21,7 @@ pub mod zookeeper_data;
 
 pub use app::{ReadyReport, ServerError, has_accounts, run};
 pub use config_directory::{read_config_directory, read_flat_directory, read_import_file};
-pub use orana_access::SetupSecret;
+pub use orana_access::{SetupSecret, normalize_group};
 pub use orana_member::panic_policy::end_process_on_panic;
 pub use orana_state::is_registration_node;
 pub use scheduled_backup::parse_recipient;

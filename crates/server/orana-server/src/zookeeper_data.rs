@@ -1,5 +1,5 @@
 //! Moves all data between the data directory of a ZooKeeper and that of Orana, while neither server runs. The formats
-//! are in `orana_wire::zookeeper::data`; `docs/guides/migrate-from-zookeeper.md` describes the move.
+//! are in `orana_wire::zookeeper::data`; `docs/guides/migrate-from-zookeeper-in-place.md` describes the move.
 //!
 //! ```text
 //!  files.rs ─▶ Database ─▶ import.rs ─▶ State ─▶ data directory

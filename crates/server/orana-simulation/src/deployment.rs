@@ -10,6 +10,7 @@ use crate::cluster::setup::set_up;
 use crate::faults;
 use crate::model::Time;
 use crate::model::disturbances::PROPAGATION;
+use crate::model::fleet::Fleet;
 use crate::model::history::{History, with_history};
 use crate::model::instances::HEARTBEAT_INTERVAL;
 use crate::model::names::{ConfigId, Protocol, Team, Topic};
@@ -18,16 +19,16 @@ use crate::os::process::Process;
 use crate::os::script::{self, execute, wait};
 use crate::plan::Plan;
 use crate::timeline::note;
-use crate::workload::{browser, configs, consumers, intruder, locks, operator, providers};
+use crate::workload::{browser, configs, consumers, fleet, hostile, locks, operator, providers};
 
 /// How long deployments, operators and faults keep starting something new.
 const ACTIVE_TIME: Duration = Duration::from_secs(45);
 const STEP: Duration = Duration::from_secs(1);
 
 /// Runs a world to its end, and returns what its clients saw.
-pub(crate) fn run() -> History {
+pub(crate) fn run(plan: Plan) -> History {
     let is_over = Rc::new(Cell::new(false));
-    script::spawn(direct(Rc::new(Plan::draw()), is_over.clone()));
+    script::spawn(direct(Rc::new(plan), is_over.clone()));
     while !is_over.get() {
         crate::os::run_until(now() + STEP);
     }
@@ -47,6 +48,9 @@ async fn direct(plan: Rc<Plan>, is_over: Rc<Cell<bool>>) {
     let end = now() + ACTIVE_TIME;
     let mut processes: Vec<_> = sites.iter().flat_map(|site| start_services(site, end)).collect();
     processes.extend(start_coordination(&sites[0], end));
+    if plan.has_fleet {
+        processes.extend(fleet::start(&sites[0], end).await);
+    }
     script::spawn(faults::run(sites.clone(), end));
     wait(ACTIVE_TIME + PROPAGATION).await;
     while !with_history(|history| has_settled(history, now())) {
@@ -113,10 +117,10 @@ fn start_coordination(site: &Rc<Site>, end: Time) -> Vec<Process> {
     if site.plan.has_browser {
         processes.push(Process::start(&site.new_client_host(), browser::browse(site.clone())));
     }
-    if site.plan.has_auth {
+    if site.plan.hostile.is_some() {
         processes.push(Process::start(
             &site.new_client_host(),
-            intruder::attack(site.clone(), end),
+            hostile::attack(site.clone(), end),
         ));
     }
     processes
@@ -132,7 +136,9 @@ fn has_settled(history: &History, now: Time) -> bool {
         deadline.is_some_and(|deadline| deadline != Time::MAX && now < deadline + PROPAGATION)
     };
     let mut latest_views = history.consumers.iter().filter_map(|consumer| consumer.views.last());
+    let is_finished = |fleet: &Fleet| fleet.finished.is_some_and(|finished| now >= finished + PROPAGATION);
     history.disturbances.is_calm(now)
+        && history.fleet.as_ref().is_none_or(is_finished)
         && !latest_views.any(|view| {
             history
                 .overrides

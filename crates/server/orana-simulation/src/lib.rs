@@ -49,6 +49,12 @@ struct Arguments {
     /// The first seed of --for or --count [default: from the clock]
     #[arg(long)]
     from: Option<u64>,
+    /// Run only the seeds whose world has a hostile account
+    #[arg(long, conflicts_with_all = ["seed", "planted_bugs"])]
+    hostile: bool,
+    /// Run only the seeds whose world has staged rollouts and a readiness gate
+    #[arg(long, conflicts_with_all = ["seed", "planted_bugs", "hostile"])]
+    rollouts: bool,
     /// Replay one seed
     #[arg(long, group = "mode")]
     seed: Option<u64>,
@@ -61,6 +67,11 @@ struct Arguments {
     /// Check that every deliberate bug is caught
     #[arg(long, group = "mode")]
     planted_bugs: bool,
+}
+
+fn has_hostile_account(seed: u64) -> bool {
+    os::random::set_seed(seed);
+    replay::WorldKind::of(seed) == replay::WorldKind::Deployment && plan::Plan::draw().hostile.is_some()
 }
 
 /// Runs the command line of this process.
@@ -84,6 +95,8 @@ pub fn main() -> ExitCode {
         };
         search::run(
             (first..=u64::MAX)
+                .filter(|seed| !arguments.hostile || has_hostile_account(*seed))
+                .filter(|seed| !arguments.rollouts || replay::WorldKind::of(*seed) == replay::WorldKind::Rollouts)
                 .take(arguments.count.unwrap_or(usize::MAX))
                 .take_while(has_time),
         )

@@ -26,11 +26,26 @@ pub(crate) struct Plan {
     pub(crate) config_teams: Vec<Team>,
     pub(crate) has_lock: bool,
     pub(crate) has_browser: bool,
+    /// Whether the world runs `workload/fleet.rs`.
+    pub(crate) has_fleet: bool,
     pub(crate) faults: Vec<Fault>,
     /// Follows each of the `faults` within seconds, and so meets the requests that the first one has left waiting.
     pub(crate) second_fault: Option<Fault>,
     /// The longest time from the start of one fault to the start of the next.
     pub(crate) max_fault_interval: Duration,
+    /// Only with `has_auth`.
+    pub(crate) hostile: Option<HostileAccount>,
+}
+
+/// The permissions of the hostile account, which is always an operator of its sandbox.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HostileAccount {
+    /// Whether its sandbox is some services in production's namespace, instead of a namespace of its own.
+    pub(crate) shares_namespace: bool,
+    /// Whether it is also a viewer of the development team's namespace.
+    pub(crate) views_development: bool,
+    /// Whether `max-state-bytes` is so small that it fills the state.
+    pub(crate) can_fill_state: bool,
 }
 
 /// What happens to a service, apart from providers that start and stop.
@@ -84,7 +99,7 @@ impl Plan {
         if has_balancer {
             second_faults.extend([Fault::BalancerRestart; 2]);
         }
-        Plan {
+        let mut plan = Plan {
             sites,
             has_auth: !one_in(3),
             has_balancer,
@@ -96,9 +111,32 @@ impl Plan {
             config_teams: sample(&Team::ALL, pick(&[0, 1, 1, 2])),
             has_lock: one_in(3),
             has_browser: one_in(3),
+            has_fleet: false,
             faults: sample(&faults, pick(&[0, 1, 1, 1, 2, 2, 3, 4])),
             max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
             second_fault: one_in(4).then(|| pick(&second_faults)),
+            hostile: None,
+        };
+        plan.hostile = (plan.has_auth && one_in(2)).then(|| HostileAccount {
+            shares_namespace: one_in(2),
+            views_development: one_in(3),
+            can_fill_state: one_in(2),
+        });
+        plan
+    }
+
+    /// One site with rollouts and a readiness gate. These decide what clients get, so the model of the other services and
+    /// configs does not apply.
+    pub(crate) fn draw_with_fleet() -> Plan {
+        let mut plan = Plan::draw();
+        plan.sites.truncate(1);
+        plan.faults.retain(|fault| *fault != Fault::SitePartition);
+        Plan {
+            services: Vec::new(),
+            config_teams: Vec::new(),
+            has_fleet: true,
+            hostile: None,
+            ..plan
         }
     }
 

@@ -13,15 +13,18 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 15] = [
-    (Bug::BlindMerge, 301_160),
-    (Bug::LingeringConnection, 141_148),
-    (Bug::DroppedOverlay, 3930),
+const PLANTED_BUGS: [(Bug, u64); 18] = [
+    (Bug::BlindMerge, 710_017),
+    (Bug::LingeringConnection, 1_259_438),
+    (Bug::DroppedOverlay, 5322),
+    (Bug::UnfilteredView, 20),
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 321),
     (Bug::ErasedDescription, 21),
+    (Bug::BlindRollout, 6),
+    (Bug::EagerGate, 6),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 163),
     (Bug::DeposedRevocation, 579),
@@ -59,6 +62,10 @@ pub(crate) fn check() -> bool {
 fn can_expose(seed: u64, bug: Bug) -> bool {
     set_seed(seed);
     let plan = Plan::draw();
+    // These worlds take longer, and no planted bug needs them.
+    if plan.hostile.is_some() && WorldKind::of(seed) == WorldKind::Deployment && bug != Bug::UnfilteredView {
+        return false;
+    }
     let has_only_partitions = plan.sites == [(SiteId::East, 3)] && plan.faults == [Fault::MemberPartition];
     match bug {
         Bug::DroppedOverlay => has_only_partitions && plan.has_pinned_clients,
@@ -68,8 +75,8 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
                 && plan.second_fault.is_none()
                 && plan.max_fault_interval.as_secs() < 60
         }
-        // With auth, the intruder would catch it first, which says nothing about the durability invariant.
-        Bug::UnwrittenConfig => !plan.has_auth && !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
+        Bug::UnwrittenConfig => !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
+        Bug::UnfilteredView => plan.hostile.is_some(),
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,

@@ -8,6 +8,7 @@ use orana_member::simulation::Bug;
 use crate::invariants::{self, known_bugs};
 use crate::model::names::Topic;
 use crate::os::clock::now;
+use crate::plan::Plan;
 use crate::{consensus, deployment, hooks, os, sequential, timeline};
 
 /// The beginnings of the report's lines that `search.rs` reads.
@@ -21,6 +22,8 @@ const STACK_BYTES: usize = 64 << 20;
 pub(crate) enum WorldKind {
     /// Whole servers, see `deployment.rs`.
     Deployment,
+    /// Whole servers with staged rollouts and a readiness gate, see `workload/fleet.rs`.
+    Rollouts,
     /// One operation at a time, see `sequential/`.
     Sequential,
     /// Members without protocol adapters, see `consensus/`.
@@ -32,6 +35,7 @@ impl WorldKind {
         match seed % 8 {
             3 => WorldKind::Consensus { has_outages: false },
             5 => WorldKind::Sequential,
+            6 if seed % 16 == 6 => WorldKind::Rollouts,
             7 => WorldKind::Consensus { has_outages: true },
             _ => WorldKind::Deployment,
         }
@@ -56,7 +60,8 @@ pub(crate) fn run(seed: u64, planted_bug: Option<Bug>, is_verbose: bool) -> ! {
         os::boot(seed);
         hooks::install(planted_bug);
         let has_passed = match WorldKind::of(seed) {
-            WorldKind::Deployment => run_deployment(),
+            WorldKind::Deployment => run_deployment(Plan::draw()),
+            WorldKind::Rollouts => run_deployment(Plan::draw_with_fleet()),
             WorldKind::Sequential => report(sequential::run()),
             WorldKind::Consensus { has_outages } => report(consensus::run(has_outages)),
         };
@@ -71,8 +76,8 @@ pub(crate) fn run(seed: u64, planted_bug: Option<Bug>, is_verbose: bool) -> ! {
     unreachable!("the world exits the process")
 }
 
-fn run_deployment() -> bool {
-    let history = deployment::run();
+fn run_deployment(plan: Plan) -> bool {
+    let history = deployment::run(plan);
     let mut known = BTreeSet::new();
     let mut reported = BTreeSet::new();
     for violation in invariants::check(&history) {

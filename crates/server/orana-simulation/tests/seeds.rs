@@ -23,6 +23,16 @@ fn the_guarantees_hold() {
 }
 
 #[test]
+fn a_hostile_account_disturbs_nobody() {
+    simulate("--from 0 --count 2 --hostile");
+}
+
+#[test]
+fn rollouts_and_the_readiness_gate_keep_their_promises() {
+    simulate("--from 0 --count 3 --rollouts");
+}
+
+#[test]
 fn a_seed_determines_its_history_even_with_logs() {
     let (quiet, verbose) = (simulate("--seed 4"), simulate("--seed 4 --verbose"));
     assert_eq!(quiet.lines().last(), verbose.lines().last());

@@ -182,6 +182,9 @@ pub enum CommandAction {
     NoteDeregistration(Box<ClientInstance>),
     /// Marks the position at which all members compute a [digest](crate::State::digest). It takes no zxid.
     Checkpoint,
+    /// Sets the size of the state, in bytes, from which growth is [charged](crate::State::charged_bytes) to accounts. It
+    /// takes no zxid.
+    SetPressureThreshold(u64),
 }
 
 /// A write operation on the tree.

@@ -35,6 +35,7 @@ impl Zxid {
 
 impl State {
     /// A copy whose next command follows `last`: a [`Zxid::of_new_fork`], or the last zxid of the previous fork.
+    /// The readiness gate holds no instance in it.
     #[must_use]
     pub fn fork(&self, last: Zxid) -> State {
         let mut fork = self.clone();
@@ -44,6 +45,12 @@ impl State {
         });
         fork.zxid = last.max(self.zxid);
         fork.term = 0;
+        if !fork.holds().is_empty() {
+            let mut changes = Vec::new();
+            fork.advance_zxid();
+            fork.release_all(&mut changes);
+            fork.derive_events(&mut changes, 0);
+        }
         fork
     }
 

@@ -12,14 +12,15 @@ use crate::path;
 use crate::records::area::{Area, AreaGrowth};
 use crate::records::history;
 use crate::records::system::RecordWrite;
-use crate::registry::registration::{PUBLIC_NAMESPACE, RegistrationOwner};
+use crate::registry::registration::{PUBLIC_NAMESPACE, Registration, RegistrationOwner};
 use crate::state::State;
+use crate::tree::acl::{AclEntry, entry_bytes};
 use crate::tree::node::NodeSlot;
 
 /// The memory of a node besides its path and data: its place in the tree and in the indexes.
 const NODE_BYTES: u64 = 200;
 /// The memory of a lease with its deadline.
-const LEASE_BYTES: u64 = 200;
+pub(crate) const LEASE_BYTES: u64 = 200;
 /// Larger nodes are data, wherever they are.
 const MAX_METADATA_BYTES: usize = 256 << 10;
 /// The most directories that one write may create. The size of their paths grows with the square of their number.
@@ -70,7 +71,7 @@ impl<'c> Growth<'c> {
 }
 
 /// The namespace of the config or canary release whose content is at `path`.
-pub(crate) fn namespace_of_config(path: &str) -> &str {
+pub fn namespace_of_config(path: &str) -> &str {
     path.strip_prefix(history::CONFIG_AREA_PATH)
         .or_else(|| path.strip_prefix(history::CANARY_AREA_PATH))
         .and_then(|names| names.split_once('/'))
@@ -119,12 +120,15 @@ impl Command {
     }
 
     /// An estimate of the memory that the writes of the command take besides their own size: nodes, the paths of
-    /// new directories, and versions of texts.
+    /// new directories, ACLs, and versions of texts.
     pub fn overhead_bytes(&self) -> usize {
         if let CommandAction::WriteSiteCopies(write) = &self.action {
             // A copy that is shown has a second node.
             let of_nodes = 2 * write.copies.len() * (NODE_BYTES as usize + write.directory.path.len());
             return of_nodes + write.data_len();
+        }
+        if let CommandAction::Register(Registration { key, .. }) = &self.action {
+            return depth(&key.directory).saturating_sub(USUAL_DEPTH) * (NODE_BYTES as usize + key.directory.len());
         }
         let of_write = |write: &WriteOp| {
             let (path, directories) = match write {
@@ -148,7 +152,33 @@ impl Command {
             .iter()
             .filter(|write| matches!(write.area, Area::Configs | Area::CanaryReleases));
         let versions: usize = texts.flat_map(|write| &write.data).map(Vec::len).sum();
-        versions + self.writes().iter().map(of_write).sum::<usize>()
+        let writes = self.writes().iter();
+        versions
+            + writes
+                .map(|write| of_write(write) + self.acl_bytes(write))
+                .sum::<usize>()
+    }
+
+    /// The memory of a write's ACL if no other node has the same one. An entry with the scheme `auth` becomes one entry for
+    /// each identity of the client, so a short request can store a long list.
+    fn acl_bytes(&self, write: &WriteOp) -> usize {
+        let (WriteOp::Create { acl, .. } | WriteOp::CreateWithParents { acl, .. } | WriteOp::SetAcl { acl, .. }) =
+            write
+        else {
+            return 0;
+        };
+        if matches!(&acl[..], [only] if *only.scheme == *"world") {
+            return 0;
+        }
+        let of_entry = |entry: &AclEntry| match &*entry.scheme {
+            "auth" => self
+                .identities
+                .iter()
+                .map(|one| entry_bytes(&one.scheme, &one.id))
+                .sum(),
+            scheme => entry_bytes(scheme, &entry.id),
+        };
+        acl.iter().map(of_entry).sum()
     }
 
     /// `None` if the command removes things, or replaces them by things that are not larger. `stored_bytes` gives
@@ -213,9 +243,14 @@ impl State {
     /// An estimate of the memory of the state, in bytes. Reading it is cheap. The audit log does not count: it has
     /// its own limits, and no operator could free its memory.
     pub fn memory_bytes(&self) -> u64 {
+        self.memory_bytes_with_audit_log()
+            .saturating_sub(self.audit_log_bytes(NODE_BYTES))
+    }
+
+    pub(crate) fn memory_bytes_with_audit_log(&self) -> u64 {
         let of_nodes = self.bytes + self.tree.len() as u64 * NODE_BYTES;
         let of_leases = self.leases.len() as u64 * LEASE_BYTES;
-        of_nodes.saturating_sub(self.audit_log_bytes(NODE_BYTES)) + of_leases + self.acls.bytes()
+        of_nodes + of_leases + self.acls.bytes()
     }
 
     /// An estimate of the memory of each namespace, in bytes: its instances, settings and configurations with their
@@ -343,6 +378,39 @@ mod tests {
                 "{estimate} for {growth}"
             );
         }
+    }
+
+    #[test]
+    fn the_estimate_covers_acls_that_expand_to_all_identities_of_the_client() {
+        let identity = |number: u32| crate::ClientIdentity {
+            scheme: "digest".into(),
+            id: format!("{number:0200}:x").into(),
+        };
+        let entry = |scheme: &str, id: String| AclEntry {
+            scheme: scheme.into(),
+            id: id.into(),
+            ..AclEntry::open()
+        };
+        let writes = (0..100).map(|number| WriteOp::Create {
+            path: format!("/{number}").into(),
+            data: None,
+            acl: vec![entry("auth", String::new()), entry("ip", format!("10.0.0.{number}"))],
+            lifetime: NodeLifetime::Persistent,
+            sequential: false,
+        });
+        let command = Command {
+            identities: (0..30).map(identity).collect(),
+            ..Command::of_server(CommandAction::Multi(writes.collect()))
+        };
+        let mut state = State::new();
+        let before = state.memory_bytes();
+        state.apply_command(&command, &mut Vec::new());
+        let growth = state.memory_bytes() - before;
+        let estimate = postcard::to_allocvec(&command).expect("bytes").len() + command.overhead_bytes();
+        assert!(
+            (growth..2 * growth).contains(&(estimate as u64)),
+            "{estimate} for {growth}"
+        );
     }
 
     #[test]

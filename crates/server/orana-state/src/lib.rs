@@ -14,6 +14,7 @@ pub mod clock;
 mod command;
 mod fork;
 pub mod growth;
+mod growth_ledger;
 pub mod id;
 mod leases;
 pub mod log_format;
@@ -43,13 +44,13 @@ pub use registry::client_instance::ClientInstance;
 pub use registry::instance::{
     Address, EntryVersion, InstanceRef, StoredEntry, address_of_record, is_service_directory,
 };
-pub use registry::instance_change::{ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
+pub use registry::instance_change::{ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceVariant};
 pub use registry::instance_record::{InstanceRecord, kind_of_metadata};
 pub use registry::registration::{
     ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationOwner, RegistrationRef,
 };
 pub use registry::suspect::{ProviderEntry, ServiceDirectory, Suspicion, SuspicionCause};
-pub use registry::{drain, registration, setting, site, status};
+pub use registry::{drain, gate, registration, setting, site, status};
 pub use snapshot::SnapshotError;
 pub use state::State;
 pub use tree::acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};

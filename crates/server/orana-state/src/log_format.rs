@@ -2,12 +2,12 @@
 //!
 //! Each member announces [`LATEST`] to its peers. Once all members are connected, the leader activates the lowest
 //! announced format with [`CommandAction::UseLogFormat`]. Each command declares the format that it needs, and members
-//! refuse to propose it before that format is active. So the log never has an entry that some member cannot read.
+//! do not propose it before that format is active. So the log never has an entry that some member cannot read.
 
 use crate::command::{Command, CommandAction};
 
 /// The format in which a new cluster starts. Every member that can join a cluster supports it.
-pub const BASE: u32 = 8;
+pub const BASE: u32 = 10;
 /// The newest format that this version supports.
 pub const LATEST: u32 = BASE;
 
@@ -46,7 +46,8 @@ impl Command {
             | CommandAction::ImportStats(_)
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::NoteDeregistration(_)
-            | CommandAction::Checkpoint => BASE,
+            | CommandAction::Checkpoint
+            | CommandAction::SetPressureThreshold(_) => BASE,
         }
     }
 }

@@ -27,7 +27,7 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// The only snapshot format that this version reads and writes.
-const FORMAT: u32 = 8;
+const FORMAT: u32 = 10;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";
@@ -107,6 +107,7 @@ impl State {
             free_head: self.tree.first_free(),
             ephemerals: self.ephemerals,
             bytes: self.bytes,
+            ledger: self.ledger.clone(),
             reapable_nodes: self.reapable_nodes,
             log_format: self.log_format,
         });

@@ -1,4 +1,4 @@
-//! The state and its mutation by log entries.
+//! The replicated state, and how log entries change it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,6 +8,7 @@ use orana_core::Timestamp;
 use crate::clock::{RetentionClock, next_time};
 use crate::command::{Command, CommandAction, LogEntry};
 use crate::fork::Fork;
+use crate::growth_ledger::GrowthLedger;
 use crate::id::{LeaseId, Zxid};
 use crate::leases::heartbeat_status::HeartbeatStatus;
 use crate::leases::lease::Lease;
@@ -30,12 +31,12 @@ use crate::tree::{NodeTree, PathBuilder};
 pub struct State {
     pub(crate) tree: NodeTree,
     pub(crate) acls: AclTable,
-    /// Of the current command. Not part of a snapshot.
+    /// The cached ACL checks of the current command. Not part of a snapshot.
     pub(crate) decisions: AclDecisions,
     pub(crate) leases: LeaseTable<Lease>,
-    /// Of those leases whose clients promise to renew them early.
+    /// The heartbeat status of the leases whose clients promise to renew them early.
     pub(crate) silences: LeaseTable<HeartbeatStatus>,
-    /// The leases whose clients may have ended.
+    /// The leases whose clients may have exited.
     pub(crate) suspicions: Arc<BTreeMap<LeaseId, Suspicion>>,
     pub(crate) hidden: Arc<HiddenEntries>,
     pub(crate) members: Members,
@@ -47,6 +48,7 @@ pub struct State {
     pub(crate) term: u64,
     pub(crate) ephemerals: usize,
     pub(crate) bytes: u64,
+    pub(crate) ledger: GrowthLedger,
     /// Containers and nodes with a time to live.
     pub(crate) reapable_nodes: OwnerList,
     pub(crate) log_format: u32,
@@ -93,7 +95,7 @@ impl State {
         );
         tree.insert(tree.index_key(zookeeper, b"quota"), reserved("quota", Some(b"")));
         let mut config = reserved("config", Some(b""));
-        // As in ZooKeeper: readable by everyone, not writable, and the list was never set.
+        // As in ZooKeeper: readable by everyone, not writable, and the ACL was never set.
         config.acl = read_only;
         config.aversion = -1;
         tree.insert(tree.index_key(zookeeper, b"config"), config);
@@ -113,6 +115,7 @@ impl State {
             term: 0,
             ephemerals: 0,
             bytes: RESERVED.iter().map(|path| path.len() as u64).sum(),
+            ledger: GrowthLedger::default(),
             reapable_nodes: OwnerList::NONE,
             log_format: crate::log_format::BASE,
             system_root: NodeSlot::NONE,
@@ -158,11 +161,15 @@ impl State {
         observers: &[Arc<dyn InstanceObserver>],
     ) -> CommandOutcome {
         // An idle cluster keeps its zxid.
-        if !matches!(command.action, CommandAction::Checkpoint) {
+        if !matches!(
+            command.action,
+            CommandAction::Checkpoint | CommandAction::SetPressureThreshold(_)
+        ) {
             self.advance_zxid();
         }
         self.decisions.clear();
         let start = changes.len();
+        let pending_charge = self.prepare_charge(command);
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.
             Some(lease) if !self.leases.contains_key(&lease) => Err(RejectionReason::LeaseGone),
@@ -179,18 +186,20 @@ impl State {
         if self.system_root != NodeSlot::NONE {
             self.follow_znodes(changes, start);
             self.follow_settings(changes, start);
+            self.follow_gates(command, changes, start);
             let with_copies = self.touched_copy_directories(command, &result, &changes[start..]);
             self.follow_site_copies(&with_copies, changes, observers);
             self.follow_kinds(changes, start);
         }
         self.derive_events(changes, start);
+        self.charge(command, &result, pending_charge);
         CommandOutcome {
             zxid: self.zxid,
             result,
         }
     }
 
-    fn advance_zxid(&mut self) {
+    pub(crate) fn advance_zxid(&mut self) {
         self.zxid = self.zxid.next();
         // The zxid becomes the id of the lease that the command creates, and an imported session can have any id.
         while self.leases.contains_key(&LeaseId(self.zxid.0)) {
@@ -201,7 +210,7 @@ impl State {
     fn execute(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> Result<CommandEffect, RejectionReason> {
         match &command.action {
             CommandAction::Grant { period_ms, secret } => Ok(self.grant(LeaseId(self.zxid.0), *period_ms, *secret)),
-            // Two members have drawn the same number.
+            // Two members have generated the same random ID.
             CommandAction::GrantWithId { lease, .. }
                 if self.leases.contains_key(lease) || lease.0 >= Zxid::ORIGIN.0 =>
             {
@@ -217,7 +226,7 @@ impl State {
             CommandAction::Multi(writes) => Ok(CommandEffect::Multi(self.multi(command, writes, changes))),
             CommandAction::Reap(path) => self.reap(path, changes),
             CommandAction::Reject(rejection) => Err(*rejection),
-            // Another leader has given the lease its full period.
+            // A new leader has since given the lease a full period.
             CommandAction::Expire { term, .. } if *term != self.term => Err(RejectionReason::LeaseRenewed),
             CommandAction::Expire { lease, .. } => self.revoke(*lease, changes),
             CommandAction::Attach {
@@ -250,6 +259,7 @@ impl State {
             CommandAction::WriteSiteCopies(write) => self.write_site_copies(write, changes),
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
+            CommandAction::SetPressureThreshold(bytes) => Ok(self.set_pressure_threshold(*bytes)),
             CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint => Ok(CommandEffect::Logged),
         }
     }
@@ -261,6 +271,7 @@ impl State {
             owned: 0,
             owned_nodes: OwnerList::NONE,
             is_orphaned: false,
+            account: None,
         };
         self.leases.insert(id, lease);
         CommandEffect::Granted(id)

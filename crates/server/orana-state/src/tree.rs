@@ -153,7 +153,7 @@ impl NodeTree {
     }
 
     pub(crate) fn child(&self, parent: NodeSlot, name: &[u8]) -> Option<NodeSlot> {
-        // A lookup in the index often misses the processor's cache.
+        // A lookup in the index often misses the CPU cache.
         match self.node(parent).children {
             0 => None,
             ..=MAX_SCANNED_CHILDREN if name.len() <= MAX_SCANNED_NAME_BYTES => {

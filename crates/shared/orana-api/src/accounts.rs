@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use orana_core::Timestamp;
+use orana_core::{Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, TextList, TimeSpan, parse_term};
@@ -41,6 +41,11 @@ pub struct RoleBinding {
     pub scopes: Vec<String>,
 }
 
+/// Joins bindings with spaces, as in `operator=namespace:test viewer=namespace:prod`.
+pub fn join_bindings(bindings: &[RoleBinding]) -> String {
+    Vec::from_iter(bindings.iter().map(ToString::to_string)).join(" ")
+}
+
 impl fmt::Display for RoleBinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.scopes[..] {
@@ -70,21 +75,23 @@ impl FromStr for RoleBinding {
     }
 }
 
-/// An account with a password.
+/// A local account with a password, or a person who has logged in with single sign-on.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct User {
-    /// Unique among the users.
+    /// Unique among the users. With single sign-on, it starts with `oidc:` or `ldap:`.
     pub name: String,
     /// Its permissions.
     pub bindings: Vec<RoleBinding>,
-    /// Whether its password has fewer than 8 bytes. Only an application may keep such a password.
+    /// Whether its password has fewer than 8 characters. Only an application may keep such a password.
     pub short_password: bool,
     /// Whether ZooKeeper clients can log in with SASL DIGEST-MD5.
     pub digest_md5: bool,
     /// Whether a client certificate with this common name logs in as this user.
     #[serde(default)]
     pub by_certificate: bool,
+    /// With single sign-on: the groups at the latest login, from which `bindings` follow. `null` for a local user.
+    pub groups: Option<Vec<String>>,
 }
 
 /// An account for an application or a script. It logs in with a generated token.
@@ -137,9 +144,11 @@ pub struct UserList {
 pub struct AddUser {
     /// At most 64 letters, digits and `._-@`.
     pub name: String,
-    /// 8 to 1,024 bytes; the roles `reader` and `client` may keep a shorter one. A user with `by_certificate` needs none.
-    #[serde(default)]
-    pub password: String,
+    /// At least 8 characters and at most 1,024 bytes; the roles `reader` and `client` may keep a shorter one. A user
+    /// with `by_certificate` needs none.
+    #[serde(default, serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub password: Secret,
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
@@ -163,8 +172,10 @@ pub struct ChangeUser {
     /// The user.
     #[serde(skip)]
     pub name: String,
-    /// 8 to 1,024 bytes. A new one closes all sessions of the user.
-    pub password: Option<String>,
+    /// At least 8 characters and at most 1,024 bytes. A new one closes all sessions of the user.
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub password: Option<Secret>,
     /// Its role.
     pub role: Option<Role>,
     /// The scopes in which the role applies; empty for all.
@@ -239,7 +250,9 @@ pub struct NewToken {
     #[serde(flatten)]
     pub account: ServiceAccount,
     /// The password of an application, or the value for `Authorization: Bearer`. The server keeps only its hash.
-    pub token: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub token: Secret,
 }
 
 /// Changes the permissions of a service account. Its tokens stay valid.
@@ -391,15 +404,19 @@ pub enum BindingEffect {
 #[serde(deny_unknown_fields)]
 pub struct SetUp {
     /// From the file `setup-secret` in the data directory, or from `orana user reset`.
-    pub secret: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub secret: Secret,
     /// A new or an existing user.
     pub name: String,
-    /// 8 to 1,024 bytes.
-    pub password: String,
+    /// At least 8 characters and at most 1,024 bytes.
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub password: Secret,
 }
 endpoint!(SetUp => Login, POST "/v1/setup", Json);
 
-/// Logs in.
+/// Logs in as a local user, or else with the LDAP directory.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -407,7 +424,9 @@ pub struct LogIn {
     /// The user.
     pub name: String,
     /// Its password.
-    pub password: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub password: Secret,
 }
 endpoint!(LogIn => Login, POST "/v1/session", Json);
 
@@ -419,7 +438,9 @@ pub struct Login {
     #[serde(flatten)]
     pub user: User,
     /// The value for the cookie or for `Authorization: Bearer`.
-    pub session_token: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub session_token: Secret,
     /// After the setup: what needs a user or a token from now on.
     pub notice: Option<String>,
 }
@@ -430,9 +451,13 @@ pub struct Login {
 #[serde(deny_unknown_fields)]
 pub struct ChangePassword {
     /// The current password.
-    pub current: String,
-    /// The new one, 8 to 1,024 bytes.
-    pub password: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub current: Secret,
+    /// The new one, of at least 8 characters and at most 1,024 bytes.
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub password: Secret,
 }
 endpoint!(ChangePassword => Login, PUT "/v1/session/password", Json);
 
@@ -442,7 +467,9 @@ endpoint!(ChangePassword => Login, PUT "/v1/session/password", Json);
 #[serde(deny_unknown_fields)]
 pub struct GetSession {
     /// The session token; if absent, the one in `Authorization` or in the cookie.
-    pub session_token: Option<String>,
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub session_token: Option<Secret>,
 }
 endpoint!(GetSession => Session, GET "/v1/session", Query);
 
@@ -461,10 +488,17 @@ pub struct Session {
     /// Whether the server runs in development mode, without accounts or authentication.
     #[serde(default)]
     pub development_mode: bool,
+    /// Whether people can log in with OpenID Connect.
+    #[serde(default)]
+    pub offers_oidc: bool,
+    /// With single sign-on: when the person must log in again, in milliseconds since the Unix epoch.
+    pub sso_expires_at: Option<Timestamp>,
     /// Why this member rejects writes.
     pub read_only: Option<String>,
     /// The extended session token.
-    pub session_token: Option<String>,
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub session_token: Option<Secret>,
 }
 
 /// Logs out.
@@ -473,7 +507,9 @@ pub struct Session {
 #[serde(deny_unknown_fields)]
 pub struct LogOut {
     /// The session token; if absent, the one in `Authorization` or in the cookie.
-    pub session_token: Option<String>,
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub session_token: Option<Secret>,
 }
 endpoint!(LogOut => ClosedSession, DELETE "/v1/session", Query);
 
@@ -482,7 +518,9 @@ endpoint!(LogOut => ClosedSession, DELETE "/v1/session", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ClosedSession {
     /// Always empty.
-    pub session_token: String,
+    #[serde(serialize_with = "Secret::serialize_exposed")]
+    #[cfg_attr(feature = "schema", schema(value_type = String))]
+    pub session_token: Secret,
 }
 
 /// The name of the cookie with the session token. With the prefix `__Host-`, a browser accepts it only from this host

@@ -1,7 +1,7 @@
 //! The client of the API, and the HTTP client below it, which also serves for other products.
 //!
 //! ```text
-//!  ApiClient ─▶ Transport ─┬─▶ HttpClient (reqwest, rustls) ─▶ a server      the CLI and the SDK
+//!  ApiClient ─▶ Transport ─┬─▶ HttpClient (hyper, rustls) ─▶ a server        the CLI and the SDK
 //!                          └─▶ the router in the same process                the console
 //! ```
 //!
@@ -10,6 +10,7 @@
 mod api_client;
 mod applications;
 mod body;
+mod connector;
 mod error;
 mod http_client;
 mod transport;

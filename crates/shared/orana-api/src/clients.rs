@@ -5,10 +5,14 @@ use std::collections::BTreeMap;
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::changes::AuditEntry;
+use crate::diagnosis::NearMatch;
+use crate::overview::OpenProblem;
 use crate::{Page, Protocol};
 
 list_request! {
-    /// Lists the clients of all members, by address. `q` searches id, application, SDK and registered addresses.
+    /// Lists the clients of all members, by address. `q` searches ID, application, SDK, addresses, and the names that a
+    /// client asks for.
     pub struct ListClients {
         /// Only clients that use something in this namespace; all if absent. A client that uses nothing goes with
         /// the other clients of its host, or else with `public`.
@@ -95,26 +99,77 @@ pub struct Client {
 }
 
 list_request! {
-    /// Shows one client with all that it uses. `q` searches the names.
+    /// Shows the application process of a client, with all that its connections use. `q` searches the names.
     pub struct GetClient {
-        /// As in [`Client::id`], or an address that only one client has.
+        /// The ID of a client, `APPLICATION@HOST`, or an address or application that only one process has.
         #[serde(skip)]
         pub id: String,
     }
 }
 endpoint!(GetClient => ClientDetails, GET "/v1/clients/{id}", Query, path(id));
 
-/// A client with a page of what it uses.
+/// A process with a page of what it uses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ClientDetails {
     /// The position in the list.
     #[serde(flatten)]
     pub page: Page,
-    /// The client, with the counts of all namespaces.
-    pub client: Client,
+    /// The name that it has given itself or registered under.
+    pub application: Option<String>,
+    /// The host that it has registered or reported, or else the one from which it connects.
+    pub host: String,
+    /// Its connections to all members.
+    pub connections: Vec<ProcessConnection>,
+    /// Whether the connections register one service on several ports, so that they may belong to several processes.
+    pub may_be_several: bool,
+    /// The number of other processes of its application in its namespaces.
+    pub siblings: usize,
+    /// What it does differently from most of its siblings.
+    pub differences: Vec<SiblingDifference>,
+    /// Its own open problems, including the muted ones.
+    pub problems: Vec<OpenProblem>,
+    /// The latest rejected requests from the hosts of its connections, the newest one first. Behind NAT, they can be those
+    /// of another process.
+    pub rejections: Vec<AuditEntry>,
     /// The rows.
     pub uses: Vec<ClientUse>,
+}
+
+/// A client that is a part of a process.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct ProcessConnection {
+    /// The client, with the counts of all namespaces.
+    pub client: Client,
+    /// Why it counts as a part of the process.
+    pub matched_by: ConnectionMatch,
+}
+
+/// The evidence that a connection belongs to a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum ConnectionMatch {
+    /// It names the application, or has registered under that name. Also for a process with one connection.
+    Name,
+    /// Inferred: it names no application, and its host runs no other one.
+    Host,
+    /// Inferred: it names no application, and listens to a data ID that is named after this one.
+    DataId,
+}
+display_as_name!(ConnectionMatch);
+
+/// What a process does differently from most other processes of its application.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct SiblingDifference {
+    /// The activity that differs; `null` for the SDK.
+    pub kind: Option<UseKind>,
+    /// The names that only this process has.
+    pub own: Vec<String>,
+    /// The names that most siblings have, and this process lacks.
+    pub siblings: Vec<String>,
 }
 
 /// What a client does with something.
@@ -152,6 +207,8 @@ pub enum UseState {
     Current,
     /// It has not received or confirmed the newest version.
     Behind,
+    /// It has received the newest version of a config, but cannot use it.
+    Rejected,
     /// What it subscribes to does not exist.
     Missing,
 }
@@ -177,6 +234,17 @@ pub struct ClientUse {
     pub state: Option<UseState>,
     /// The number of instances of a subscribed service that are serving.
     pub instances: Option<usize>,
-    /// The time of a registration, in milliseconds since the Unix epoch.
+    /// The time of a registration, or the publication of the config that the client holds, in milliseconds since the Unix
+    /// epoch.
     pub since: Option<Timestamp>,
+    /// The ID of the client.
+    pub connection: String,
+    /// The version of the config that the client holds, if it is up to date.
+    pub version: Option<u64>,
+    /// Why the client has rejected the newest version of a config, in its own words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<String>,
+    /// If the client gets nothing: what it may have meant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub near_match: Option<NearMatch>,
 }

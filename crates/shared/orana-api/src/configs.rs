@@ -313,6 +313,9 @@ pub struct Config {
     pub validation_warnings: Vec<Message>,
     /// The clients of all members that listen to it.
     pub listeners: Vec<ConfigListener>,
+    /// The state of its latest staged rollout.
+    #[serde(default)]
+    pub rollout: Option<crate::rollouts::RolloutState>,
     /// Its active canary release.
     pub canary: Option<CanaryRelease>,
     /// The clients that get the content of a canary release by address.

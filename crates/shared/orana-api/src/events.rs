@@ -71,6 +71,9 @@ pub struct EventEntry {
     pub namespace: String,
     /// The name of the service, or the Dubbo interface.
     pub service: String,
+    /// The ID of the service, with its version, its groups and its namespace.
+    #[serde(default)]
+    pub service_id: String,
     /// Provider or consumer.
     pub side: Side,
     /// The user that has caused the event.

@@ -77,6 +77,10 @@ pub struct InstanceDetails {
 pub enum StateCause {
     /// Its client reports that it is starting.
     NotReady,
+    /// The readiness gate holds it until its readiness probe passes.
+    GateProbe,
+    /// The readiness gate holds it for a fixed delay.
+    GateDelay,
     /// Dubbo's consumers send it a growing share of the calls.
     WarmingUp,
     /// It missed its heartbeats, but self-preservation keeps it listed.

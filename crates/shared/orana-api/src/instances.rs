@@ -223,13 +223,38 @@ impl InstanceList {
     }
 }
 
+/// What a client already has of a topic when it opens a stream of events.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(untagged)]
+pub enum TopicPosition {
+    /// The ID of the topic's last event.
+    Received(i64),
+    /// The client has received this version of a config, but keeps its previous one.
+    Rejected {
+        /// The ID of the topic's last event.
+        revision: i64,
+        /// The reason, which viewers can see and which must therefore contain no secret. The server keeps 300 bytes.
+        rejected: String,
+    },
+}
+
+impl TopicPosition {
+    /// The ID of the topic's last event.
+    pub fn revision(&self) -> i64 {
+        match self {
+            TopicPosition::Received(revision) | TopicPosition::Rejected { revision, .. } => *revision,
+        }
+    }
+}
+
 /// A configuration, a mapping or the metadata of an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StoredDocument {
     /// The path in the tree, such as `/dubbo/config/dubbo/shop.tag-router`.
     pub path: String,
-    /// Counts the changes; -1 if the document does not exist.
+    /// Differs after each change; -1 if the document does not exist.
     pub version: i32,
     /// `None` if the document does not exist.
     pub text: Option<crate::ContentBytes>,

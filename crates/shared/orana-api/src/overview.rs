@@ -1,6 +1,7 @@
 //! The entries to the API: the problems that need an operator, the search over everything, and the self-check.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -8,6 +9,8 @@ use serde::{Deserialize, Serialize};
 use crate::Message;
 use crate::changes::AuditEntry;
 use crate::configs::ConfigName;
+use crate::diagnosis::NearMatch;
+use crate::problems::{AffectedService, Mute, ProblemSeverity};
 use crate::services::{BlockingRule, ServiceState};
 
 /// Shows totals, and the problems that need an operator.
@@ -39,10 +42,34 @@ pub struct Overview {
     pub applications: usize,
     /// The most urgent one first, and at most 12 of a kind.
     pub problems: Vec<OpenProblem>,
+    /// The problems that an operator has muted, and those of retired services.
+    #[serde(default)]
+    pub muted: Vec<OpenProblem>,
     /// The latest changes.
     pub changes: Vec<AuditEntry>,
     /// The address of each protocol of this member.
     pub ports: BTreeMap<String, String>,
+    /// One sample per minute for the last hour, or since this member started, and then the current one. Empty unless the
+    /// request names a namespace that the caller may read completely.
+    #[serde(default)]
+    pub trend: Vec<NamespaceSample>,
+}
+
+/// The time between two samples of [`Overview::trend`].
+pub const TREND_STEP: Duration = Duration::from_mins(1);
+
+/// The totals of a namespace at one time.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct NamespaceSample {
+    /// Milliseconds since the Unix epoch.
+    pub at: Timestamp,
+    /// The number of processes that serve at least one service, or only call services.
+    pub serving_instances: usize,
+    /// The sum over the problems that leave subscribers without a provider, including muted ones.
+    pub subscribers_without_provider: usize,
+    /// The number of processes that register, subscribe or listen.
+    pub clients: usize,
 }
 
 /// The kind of a problem that needs an operator.
@@ -54,7 +81,7 @@ pub enum OpenProblemKind {
     Unreachable,
     /// A member cannot write.
     ReadOnly,
-    /// A service has consumers but no instances.
+    /// A service has no instances, although it has consumers or its last instance crashed in the past hour.
     NoProvider,
     /// A service has instances, but none is serving.
     NoneServing,
@@ -105,13 +132,55 @@ pub enum OpenProblemKind {
     SiteLinkDown,
     /// A service had local instances, but now only `count` instances of the sites in `reason` serve its calls.
     RemoteOnly,
+    /// `count` instances stopped at the same time without deregistering, and several `services` are down.
+    InstancesLost,
+    /// `count` clients subscribe to a service that has no instances, while one with a similar name has some.
+    UnresolvedSubscription,
+    /// `count` clients listen to a config that does not exist, while one with a similar name does.
+    ConfigNotFound,
+    /// `count` clients have not received a change for more than a minute.
+    StaleClient,
+    /// The requests of an account or a host keep being rejected, for a `reason`.
+    ClientRejected,
+    /// An instance has lost its connection or its lease `count` times in ten minutes.
+    ClientReconnecting,
+    /// Clients on `count` different hosts have registered the same address.
+    AddressConflict,
+    /// The staged rollout of a `config` is paused, for a `cause`.
+    RolloutPaused,
+    /// The staged rollout of a `config` was rolled back in the past hour, and the config has not changed since.
+    RolloutRolledBack,
 }
 display_as_name!(OpenProblemKind);
+
+impl OpenProblemKind {
+    /// How urgent a problem of this kind is.
+    pub fn severity(self) -> ProblemSeverity {
+        match self {
+            Self::NoQuorum
+            | Self::NoProvider
+            | Self::NoneServing
+            | Self::Blocked
+            | Self::ErrorJump
+            | Self::InstancesLost
+            | Self::UnresolvedSubscription => ProblemSeverity::Critical,
+            Self::Drained | Self::CanaryRelease => ProblemSeverity::Info,
+            _ => ProblemSeverity::Warning,
+        }
+    }
+}
 
 /// Something that needs an operator.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OpenProblem {
+    /// Identifies the problem for a mute. It is the same at every member, and when the problem returns. Only the overview
+    /// sets it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub id: String,
+    /// What is wrong and what to do, in English. Only the overview sets it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub summary: String,
     /// Its kind.
     pub kind: OpenProblemKind,
     /// The address of a member or a host, the id of a service, or the data ID of a rule.
@@ -130,7 +199,7 @@ pub struct OpenProblem {
     pub by: Option<String>,
     /// The reason of a drain or of a failed backup, or the blocking rule.
     pub reason: Option<String>,
-    /// Why instances are not serving.
+    /// Why instances are not serving, or why a rollout has stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Message>,
     /// The number of all instances of a service.
@@ -145,6 +214,24 @@ pub struct OpenProblem {
     /// The failed calls.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub errors: Option<ErrorShares>,
+    /// The application whose clients have the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<String>,
+    /// The IDs of the first five clients that have the problem.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<String>,
+    /// What the clients probably mean.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub near_match: Option<NearMatch>,
+    /// The services that have lost instances without a deregistration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<AffectedService>,
+    /// Something that happened at the same time and may be the cause, such as the restart of a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hint: Option<Message>,
+    /// Set if the problem is muted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mute: Option<Mute>,
 }
 
 /// The shares of failed calls, from 0 to 1.
@@ -163,6 +250,8 @@ impl OpenProblem {
     /// A problem whose other fields are absent.
     pub fn new(kind: OpenProblemKind, subject: &str) -> OpenProblem {
         OpenProblem {
+            id: String::new(),
+            summary: String::new(),
             kind,
             subject: subject.to_owned(),
             namespaces: Vec::new(),
@@ -177,6 +266,12 @@ impl OpenProblem {
             blocked_by: None,
             config: None,
             errors: None,
+            application: None,
+            clients: Vec::new(),
+            near_match: None,
+            services: Vec::new(),
+            hint: None,
+            mute: None,
         }
     }
 }
@@ -225,6 +320,10 @@ pub enum SearchHitKind {
     Method,
     /// An instance of `service` with the metadata in `detail`.
     Instance,
+    /// A client that has this address or application, or that asks for a missing name. `detail` names its process.
+    Client,
+    /// A service that no longer exists, but still has events.
+    FormerService,
 }
 display_as_name!(SearchHitKind);
 

@@ -272,9 +272,9 @@ pub struct ServiceTotals {
     pub interfaces: usize,
     /// Those of the kind `application`.
     pub applications: usize,
-    /// The providers of all services.
-    pub providers: usize,
-    /// Those that are serving.
+    /// The number of processes, counted as for a namespace. One that provides several services counts once.
+    pub instances: usize,
+    /// Those that serve at least one service, or only call services.
     pub serving: usize,
 }
 

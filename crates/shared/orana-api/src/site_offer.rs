@@ -68,6 +68,10 @@ pub struct OfferedDirectory {
     pub namespace: String,
     /// Its path in the tree.
     pub path: String,
+    /// Stands for the account that has registered one of `instances`. A nearly full site limits the copies of each
+    /// account separately. Absent for persistent instances and anonymous clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub account: Option<u64>,
     /// New and changed instances.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub instances: Vec<OfferedInstance>,

@@ -1,6 +1,6 @@
 //! Sites: clusters that follow the instances of one another.
 
-use orana_core::Timestamp;
+use orana_core::{Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -100,8 +100,8 @@ pub struct SiteList {
 }
 
 /// Makes this site follow another one, after it has tried the link. It replaces a link with the same name, whose
-/// copies stay. It has no `Debug`, because it contains a token.
-#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+/// copies stay.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AddSite {
@@ -111,7 +111,9 @@ pub struct AddSite {
     pub urls: Vec<String>,
     /// A token of the other site with the role `reader`. It is not stored: the link keeps a key that is derived from
     /// it and reads only the offer. It can be absent if the other site lets anonymous clients read.
-    pub token: Option<String>,
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub token: Option<Secret>,
     /// The certificates that sign those of the other site, as PEM. Those of the system if absent.
     pub ca: Option<String>,
     /// Allows `http://` for addresses other than loopback.

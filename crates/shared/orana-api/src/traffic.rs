@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::Message;
 use crate::monitor::CallStatistics;
 use crate::rules::RuleClause;
 use crate::services::Service;
@@ -34,6 +35,12 @@ pub struct ServiceTraffic {
     pub callees: Vec<Service>,
     /// One for each provider, sorted by address.
     pub shares: Vec<InstanceShare>,
+    /// The callers for which `shares` do not hold. The server cannot see which load balancer a caller uses.
+    #[serde(default)]
+    pub share_conditions: Vec<Message>,
+    /// Why consumers may find no provider although instances are serving. The codes start with `caution-`.
+    #[serde(default)]
+    pub cautions: Vec<Message>,
     /// The parameters that divide the providers into groups, such as `region`.
     pub parameters: Vec<ParameterValues>,
     /// Its rules that are registered as URLs, as Dubbo 2.6 does.

@@ -7,6 +7,10 @@ pub const STATUS_KEY: &str = "instance_status";
 /// it, because Spring Cloud still calls an instance for which it is 0.
 pub const WEIGHT_KEY: &str = "weight";
 
+/// Marks [`WEIGHT_KEY`] as a copy of the registry's weight field, so that the SDK reads the field instead. Operators change
+/// only the field, also back to 1.
+pub const COPIED_WEIGHT_KEY: &str = "orana.weight-is-copy";
+
 /// Whether a value of [`STATUS_KEY`] allows calls: it is blank, or `UP` in any case.
 pub fn is_up(status: &str) -> bool {
     status.trim().is_empty() || status.eq_ignore_ascii_case("UP")

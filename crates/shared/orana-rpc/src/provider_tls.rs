@@ -70,8 +70,8 @@ fn handshake_error(error: io::Error) -> RpcError {
         HandshakeFailure::UnknownCa => "; no CA that this consumer trusts has signed the certificate",
         HandshakeFailure::WrongName => "; set the server name to a name in the certificate of the provider",
         HandshakeFailure::Rejected => REJECTION_HINT,
-        HandshakeFailure::NoTls => "; the provider may not use TLS",
-        HandshakeFailure::Other => "",
+        HandshakeFailure::OtherProtocol | HandshakeFailure::Closed => "; the provider may not use TLS",
+        HandshakeFailure::InvalidCertificate | HandshakeFailure::Other => "",
     };
     network_error(format!("the TLS handshake failed: {error}{hint}")).with_source(error)
 }

@@ -9,6 +9,7 @@ use rustls::client::WantsClientCert;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
@@ -38,7 +39,7 @@ pub struct TlsClientFiles {
 }
 
 /// An encrypted connection of a client.
-pub type TlsClientStream = tokio_rustls::client::TlsStream<TcpStream>;
+pub type TlsClientStream<S = TcpStream> = tokio_rustls::client::TlsStream<S>;
 
 /// Makes the handshakes of a client.
 #[derive(Clone, Debug)]
@@ -112,7 +113,10 @@ impl TlsClient {
     ///
     /// # Errors
     /// The server speaks no TLS, or its certificate is not valid for `host`.
-    pub async fn connect(&self, host: &str, stream: TcpStream) -> io::Result<TlsClientStream> {
+    pub async fn connect<S>(&self, host: &str, stream: S) -> io::Result<TlsClientStream<S>>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
         let connector = TlsConnector::from(self.0.clone());
         connector.connect(server_name(host)?, stream).await
     }

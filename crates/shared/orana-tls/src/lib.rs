@@ -27,7 +27,7 @@ pub use client::{TlsClient, TlsClientFiles, TlsClientStream};
 pub use create::{CertificateRequest, CreatedCertificates, create_certificates};
 pub use expiry::CertificateExpiry;
 pub use handshake::{HandshakeError, HandshakeStream, TlsPolicy};
-pub use handshake_failure::HandshakeFailure;
+pub use handshake_failure::{FailureCause, HandshakeFailure};
 pub use identity::{ClientAuthentication, TlsIdentity, TlsStream};
 pub use local_process::is_trusted_process;
 pub use stream::{

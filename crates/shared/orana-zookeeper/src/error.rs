@@ -11,7 +11,7 @@ use orana_wire::zookeeper::ErrorCode;
 pub enum ConnectionError {
     /// The socket or TLS has failed.
     #[error("{0}")]
-    Io(Arc<str>),
+    Io(orana_tls::FailureCause),
     /// The server has closed the connection. Before the first reply, this is how ZooKeeper rejects a client: it
     /// has no quorum, has too many clients, or lacks a transaction that the session has seen.
     #[error("the server closed the connection")]
@@ -86,7 +86,7 @@ impl From<io::Error> for ConnectionError {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
                 ConnectionError::ClosedByServer
             }
-            _ => ConnectionError::Io(error.to_string().into()),
+            _ => ConnectionError::Io(orana_tls::FailureCause::of(&error)),
         }
     }
 }

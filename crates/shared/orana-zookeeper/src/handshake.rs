@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use orana_tls::TlsClient;
+use orana_tls::{FailureCause, TlsClient};
 use orana_wire::zookeeper::connect::PASSWORD_BYTES;
 use orana_wire::zookeeper::header::PING_XID;
 use orana_wire::zookeeper::record::RecordReader;
@@ -101,7 +101,10 @@ async fn connect(address: &str, tls: Option<&TlsClient>) -> Result<Box<dyn Serve
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
     match tls.connect(host.trim_matches(['[', ']']), stream).await {
         Ok(stream) => Ok(Box::new(stream)),
-        Err(error) => Err(ConnectionError::Io(format!("the TLS handshake failed: {error}").into())),
+        Err(error) => Err(ConnectionError::Io(FailureCause {
+            message: format!("the TLS handshake failed: {error}"),
+            ..FailureCause::of(&error)
+        })),
     }
 }
 

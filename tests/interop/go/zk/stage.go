@@ -17,7 +17,7 @@ import (
 )
 
 // sideBySide is the maximum number of concurrent scenarios. It is low, because the tests share two
-// processors.
+// CPUs.
 const sideBySide = 6
 
 // scenario is a test that panics if it fails.
@@ -96,8 +96,8 @@ func (s *stage) wire() *wire  { return &wire{s, s.ask("wire")} }
 func (s *stage) killServer()  { s.ask("kill") }
 func (s *stage) startServer() { s.ask("start") }
 func (w *wire) cut()          { w.stage.ask("cut " + w.address) }
-func (w *wire) mend()         { w.stage.ask("mend " + w.address) }
-func (w *wire) blink()        { w.cut(); w.mend() }
+func (w *wire) restore()         { w.stage.ask("restore " + w.address) }
+func (w *wire) blink()        { w.cut(); w.restore() }
 
 // ask sends one request at a time, so the next answer belongs to it.
 func (s *stage) ask(question string) string {

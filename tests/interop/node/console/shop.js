@@ -17,8 +17,9 @@ async function read(response) {
 }
 
 class Shop {
-  static async start(orana) {
-    const demo = spawn(orana, ['demo', '-o', 'json'], { stdio: ['ignore', 'pipe', 'inherit'] });
+  /** `demoArguments` are further arguments of `orana demo`. */
+  static async start(orana, demoArguments = []) {
+    const demo = spawn(orana, ['demo', '-o', 'json', ...demoArguments], { stdio: ['ignore', 'pipe', 'inherit'] });
     process.on('exit', () => demo.kill());
     const ended = once(demo, 'exit');
     const [line] = await Promise.race([once(readline.createInterface(demo.stdout), 'line'), ended]);

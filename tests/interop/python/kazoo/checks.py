@@ -74,7 +74,7 @@ def expire(victim, wire):
     equal("the session taken over", session[0], twin.client_id[0])
     twin.stop()
     twin.close()
-    wire.mend()
+    wire.restore()
 
 
 def states(of):

@@ -7,7 +7,7 @@ import threading
 import time
 import traceback
 
-# Maximum number of concurrent scenarios. It is low, because the tests share two processors.
+# Maximum number of concurrent scenarios. It is low, because the tests share two CPUs.
 SIDE_BY_SIDE = 6
 
 
@@ -100,9 +100,9 @@ class Wire:
     def cut(self):
         self._stage.ask(f"cut {self.address}")
 
-    def mend(self):
-        self._stage.ask(f"mend {self.address}")
+    def restore(self):
+        self._stage.ask(f"restore {self.address}")
 
     def blink(self):
         self.cut()
-        self.mend()
+        self.restore()

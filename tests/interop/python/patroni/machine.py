@@ -42,7 +42,7 @@ def settings(name, zookeeper, database_port, api_port):
         "restapi": {"listen": api, "connect_address": api},
         "watchdog": {"mode": "off"},
         "bootstrap": {
-            # The shortest time-out that Patroni allows. It becomes that of the session.
+            # The shortest timeout that Patroni allows. It becomes that of the session.
             "dcs": {"ttl": 20, "loop_wait": 2, "retry_timeout": 5, "postgresql": {"use_pg_rewind": True}},
             "initdb": ["data-checksums", "no-sync", {"locale": "C"}, {"encoding": "UTF8"}],
         },

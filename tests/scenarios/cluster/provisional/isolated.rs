@@ -1,4 +1,4 @@
-//! One member is cut off, and the others have quorum. Its clients are sent there first.
+//! One member is isolated, and the others have quorum. Its clients are sent there first.
 
 use std::collections::BTreeSet;
 use std::thread;

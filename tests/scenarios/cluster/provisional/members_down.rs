@@ -47,7 +47,7 @@ fn the_last_member_serves_all_protocols_and_merges_without_a_gap() {
             ensure_listed(survivor, "shop", &(&expected | &leaving.ports()))?;
             leaving.expect(LeasedClient::leave, &[Reply::Done])?;
             wait_for_list(survivor, "shop", &expected)?;
-            // A client that is sent away is gone by then, and an instance that is not renewed has expired.
+            // A client that is shed is gone by then, and an instance that is not renewed has expired.
             old.renew_during(&[Reply::Done], || {
                 wait_for_outage(&mut cluster, 0)?;
                 thread::sleep(SHORT_LEASE / 2 + Duration::from_secs(1));

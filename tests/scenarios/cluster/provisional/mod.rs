@@ -42,7 +42,7 @@ fn wait_for_outage(cluster: &mut ProtocolCluster, member: usize) -> Result<()> {
     Ok(())
 }
 
-/// Waits until a member that is cut off sends clients away.
+/// Waits until an isolated member sheds its clients.
 fn wait_for_rejections(member: ProtocolPorts) -> Result<()> {
     eventually(MAX_WAIT, || {
         let (status, _) = http::request(member.eureka, "GET", "/eureka/apps/delta", "", "")?;

@@ -23,6 +23,7 @@ const fn example(name: &'static str, page: &'static str) -> GuideExample {
 
 pub(super) const RUST_SERVICE: GuideExample = example("rust_service", "docs/sdk/provide.md");
 pub(super) const JAVA_SERVICE: GuideExample = example("java_service", "docs/sdk/call-java.md");
+pub(super) const CONFIG: GuideExample = example("config", "docs/sdk/config.md");
 pub(super) const AXUM: GuideExample = example("axum", "docs/sdk/axum.md");
 
 /// The examples that are their own provider and consumer.

@@ -9,7 +9,7 @@ use orana_tests::host::paths;
 use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::tier;
 
-use super::examples::{AXUM, JAVA_SERVICE, RUST_SERVICE, SELF_CONTAINED};
+use super::examples::{AXUM, CONFIG, JAVA_SERVICE, RUST_SERVICE, SELF_CONTAINED};
 
 const EXAMPLES: &str = "crates/sdk/orana/examples";
 
@@ -80,7 +80,10 @@ fn each_block_of_code_is_a_doc_test_or_a_quotation() -> Result<()> {
 
 #[tier(basic)]
 fn a_page_shows_its_example_whole() -> Result<()> {
-    for example in SELF_CONTAINED.into_iter().chain([RUST_SERVICE, JAVA_SERVICE, AXUM]) {
+    for example in SELF_CONTAINED
+        .into_iter()
+        .chain([RUST_SERVICE, JAVA_SERVICE, AXUM, CONFIG])
+    {
         let source = read(format!("{EXAMPLES}/{}.rs", example.name))?;
         let (_head, program) = source.split_once("\n\n").context("an example without a head")?;
         let shown = ManualPage::read(example.page)?.blocks("rust").concat();

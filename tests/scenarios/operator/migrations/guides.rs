@@ -103,7 +103,7 @@ fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_
             .start_provider("far-again")?
             .ready()?;
         staying.wait_answered_by(&[near.port])?;
-        shell.run_all(&page.section("The way back")?)?;
+        shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos-rollback.md")?)?;
         staying.wait_answered_by(&[far_again.port])?;
         for consumer in [&mut staying, &mut moved] {
             let calls = consumer.ensure_no_failures()?;
@@ -134,7 +134,7 @@ fn an_export_reaches_r_nacos_and_the_guide_imports_a_zip_file() {
         let (_, file) = http::binary_request(orana.nacos_port, "GET", path, "", &[])?;
         let mut shell = open_shell(scenario, &orana)?;
         std::fs::write(shell.directory().join("nacos_config_export.zip"), file)?;
-        shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos.md")?.section("From a ZIP file")?)
+        shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos.md")?.section("Import a ZIP file instead")?)
     });
 }
 
@@ -167,7 +167,7 @@ fn the_guide_for_eureka_works() {
         let import = run_until_following(scenario, &mut shell, &page.section("Copy the instances")?)?;
         let (status, body) = http::request(port, "POST", "/eureka/apps/STOCK", http::JSON, &instance.to_json())?;
         ensure!(status == 204, "{status} {body}");
-        shell.run_all(&page.section("Move the applications")?)?;
+        shell.run_all(&page.section("Switch the applications")?)?;
         stop(import)
     });
 }
@@ -175,14 +175,14 @@ fn the_guide_for_eureka_works() {
 #[tier(interop)]
 fn the_guide_for_a_running_zookeeper_works() {
     run_scenario("migrate-from-running-zookeeper", 1, |scenario| {
-        let page = ManualPage::read("docs/guides/migrate-from-zookeeper.md")?;
+        let page = ManualPage::read("docs/guides/migrate-from-zookeeper-live.md")?;
         let zookeeper = scenario.start_server(ServerSetup::new(ServerProduct::Zookeeper))?;
         let rule = "/dubbo/config/dubbo/shop.condition-router";
         TreeClient::new(zookeeper.address())?.put(rule, "conditions: []")?;
         let orana = MigrationServer::start_with_administrator(scenario, &[])?;
         let mut shell = open_shell(scenario, &orana)?;
         shell.replace("old:2181", zookeeper.address());
-        let import = run_until_following(scenario, &mut shell, &page.section("Copy from the running ZooKeeper")?)?;
+        let import = run_until_following(scenario, &mut shell, &page.section("Copy the data")?)?;
         ensure!(TreeClient::new(orana.server.address())?.data(rule)?.is_some());
         stop(import)
     });

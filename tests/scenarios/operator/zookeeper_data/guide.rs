@@ -1,5 +1,5 @@
-//! Follows `docs/guides/migrate-from-zookeeper.md` with three members of each product, while Curator clients hold and
-//! await a lock. The scenario takes the place of systemd, and each host is a directory.
+//! Follows `docs/guides/migrate-from-zookeeper-in-place.md` and the rollback guide with three members of each product,
+//! while Curator clients hold and await a lock. The scenario takes the place of systemd, and each host is a directory.
 
 use std::fs;
 use std::path::PathBuf;
@@ -37,7 +37,8 @@ struct Hosts<'s> {
 #[tier(interop)]
 fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
     run_scenario("zookeeper-data-guide", 4, |scenario| {
-        let page = ManualPage::read("docs/guides/migrate-from-zookeeper.md")?;
+        let migration = ManualPage::read("docs/guides/migrate-from-zookeeper-in-place.md")?;
+        let rollback = ManualPage::read("docs/guides/migrate-from-zookeeper-rollback.md")?;
         let mut hosts = Hosts::new(scenario)?;
         hosts.start(ServerProduct::Zookeeper)?;
         let addresses = hosts.cluster()?.addresses().join(",");
@@ -46,14 +47,14 @@ fn the_guide_moves_an_ensemble_in_and_back_and_no_lock_changes_hands() {
         let second = clients.request("acquire second", "queued", TIMEOUT)?;
         wait_for_status(&mut clients, "first", &format!("holds {first}"))?;
 
-        hosts.follow(&page.section("Take over with the data directory")?)?;
+        hosts.follow(&migration)?;
         wait_for_status(&mut clients, "first", &format!("holds {first}"))?;
         wait_for_status(&mut clients, "second", &format!("waits {second}"))?;
         clients.request("release first", "released", TIMEOUT)?;
         wait_for_status(&mut clients, "second", &format!("holds {second}"))?;
         clients.request("acquire third", "queued", TIMEOUT)?;
 
-        hosts.follow(&page.section("The way back")?)?;
+        hosts.follow(&rollback)?;
         wait_for_status(&mut clients, "second", &format!("holds {second}"))?;
         // Orana has opened its session.
         wait_for_status(&mut clients, "third", "waits lost")

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana::config::SetupErrorKind;
-use orana::instance::InstanceWatch;
+use orana::instance::{InstanceWatch, ServiceInstance};
 use orana::{Application, ErrorCode};
 use orana_tests::scenario::eventually;
 use orana_tests::tier;
@@ -212,8 +212,32 @@ fn a_request_without_an_instance_fails_and_does_not_wait() -> Result<()> {
         .context("no error")?;
     let error = orana::tower::to_error(error);
     ensure!(
-        error.code() == ErrorCode::Forbidden && error.subject() == Some("shop"),
+        error.code() == ErrorCode::Network && error.to_string().contains("no instance of `shop`"),
         "{error}"
     );
     Ok(())
+}
+
+#[tier(basic)]
+fn reqwest_calls_a_service_by_name_and_skips_an_instance_that_is_gone() -> Result<()> {
+    let ShopRegistry {
+        app,
+        instances,
+        runtime,
+    } = &ShopRegistry::new("reqwest")?;
+    let shop = AxumShop::start(runtime, app, |server| server)?;
+    let _crashed = runtime.block_on(app.register_instance(&ServiceInstance::new("shop", "127.0.0.1", 1)))?;
+    wait_for_ports(instances, &[1, shop.port])?;
+    runtime.block_on(async {
+        for _ in 0..10 {
+            let http = app.http_client(reqwest::Client::new());
+            let port = http.get("http://shop/port").send().await?.text().await?;
+
+            ensure!(port == shop.port.to_string());
+        }
+        let missing = app.http_client(reqwest::Client::new()).get("lb://Pay/").send().await;
+        let error = missing.err().context("no error")?.to_string();
+        ensure!(error.contains("no instance of `Pay`"), "{error}");
+        Ok(())
+    })
 }

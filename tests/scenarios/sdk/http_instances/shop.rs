@@ -136,14 +136,8 @@ pub(super) async fn count_with_hyper(shop: &InstanceWatch) -> Result<PortCounts,
     Ok(counts)
 }
 
-#[allow(
-    deprecated,
-    reason = "the provider with post-quantum algorithms needs cmake to build"
-)]
 async fn count_with_reqwest(shop: &InstanceWatch) -> Result<PortCounts> {
-    // This workspace builds reqwest without a provider. An error says that another test has installed it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = reqwest::Client::builder().no_proxy().tls_certs_only([]).build()?;
+    let client = reqwest::Client::builder().no_proxy().build()?;
     let mut counts = PortCounts::new();
     for _ in 0..CALLS {
         let url = format!("{}/port", shop.choose()?.url());

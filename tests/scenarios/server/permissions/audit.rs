@@ -1,11 +1,14 @@
 //! The audit log has the events that concern security, and can be followed.
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, Result, ensure};
+use orana_core::percent;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
+use orana_wire::zookeeper::ClientRequest;
 use serde_json::Value;
 
-use super::client::{PermissionsClient, create_node, set_list, stranger_only};
+use super::client::{PermissionsClient, create_node, create_parents, create_with_list, set_list, stranger_only};
 use super::fixture::{PermissionsFixture, REMOTE, TIMEOUT};
 
 fn parse_entry(line: String) -> Option<Value> {
@@ -64,6 +67,64 @@ fn logins_backups_and_acls_are_audited_and_streamed() {
                 .cloned()
                 .context("no entry")
         })?;
+        Ok(())
+    });
+}
+
+/// The entries about rule URLs and mappings that `client` sees, the oldest one first.
+fn routing_entries(client: &PermissionsClient) -> Result<Vec<String>> {
+    let log = client.api().get("audit")?;
+    let entries = log["entries"].as_array().context("no entries")?.iter().rev();
+    let fields = ["user", "protocol", "action", "subject"];
+    let describe = |entry: &Value| fields.map(|field| entry[field].as_str().unwrap_or("-")).join(", ");
+    let routing = entries.filter(|entry| entry["event"]["routing_changed"].is_object());
+    Ok(routing.map(describe).collect())
+}
+
+#[tier(basic)]
+fn rule_urls_and_mappings_are_audited_for_those_who_may_read_them() {
+    run_scenario("permissions-audit-routing", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &REMOTE)?;
+        let ann = fixture.add_user("ann", "operator", "")?;
+        let rule = "override://0.0.0.0/a.B?category=configurators&timeout=1";
+        let path = format!("/dubbo/a.B/configurators/{}", percent::encode(rule));
+        let mut session = ann.zookeeper()?;
+        create_parents(&mut session, &path)?;
+        ensure!(
+            session
+                .call(&requests::create(&path, b"", NodeMode::Ephemeral))?
+                .is_ok()
+        );
+        ensure!(session.call(&ClientRequest::CloseSession)?.is_ok());
+
+        let nacos = ann.http(fixture.ports.nacos);
+        for _ in 0..3 {
+            nacos.expect(
+                200,
+                "POST /nacos/v1/cs/configs?group=mapping&dataId=a.C&content=shop",
+                "",
+            )?;
+        }
+        let instance = "/nacos/v1/ns/instance?serviceName=routers:a.C::&ip=10.0.0.1&port=1&ephemeral=false";
+        for method in ["POST", "POST", "DELETE"] {
+            nacos.expect(200, &format!("{method} {instance}"), "")?;
+        }
+        let secret = create_with_list(&path, NodeMode::Persistent, stranger_only());
+        ensure!(ann.zookeeper()?.call(&secret)?.is_ok());
+
+        let all = routing_entries(&fixture.root)?;
+        let expected = [
+            format!("ann, zookeeper, add rule URL, {rule} of a.B"),
+            format!("ann, zookeeper, remove rule URL, {rule} of a.B"),
+            "ann, nacos, add mapping, shop of a.C".to_owned(),
+            "ann, nacos, add rule URL, 10.0.0.1".to_owned(),
+            "ann, nacos, remove rule URL, 10.0.0.1".to_owned(),
+            format!("ann, zookeeper, add rule URL, {rule} of a.B"),
+        ];
+        let is_expected = all.iter().zip(&expected).all(|(entry, start)| entry.starts_with(start));
+        ensure!(is_expected && all.len() == expected.len(), "{all:#?}");
+        ensure!(routing_entries(&fixture.add_user("vic", "viewer", "")?)? == all[..5]);
+        ensure!(routing_entries(&fixture.add_user("bea", "viewer", "a.B")?)? == all[..2]);
         Ok(())
     });
 }

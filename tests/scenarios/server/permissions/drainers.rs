@@ -221,6 +221,7 @@ fn a_drainer_has_no_other_right_even_within_its_scopes() {
         }
         let expected = [
             "DELETE /v1/drains/address",
+            "GET /v1/addresses/address/readiness",
             "GET /v1/drains",
             "GET /v1/drains/address",
             "GET /v1/session/permissions",

@@ -1,4 +1,4 @@
-//! A server with an administrator, for the scenarios about rights.
+//! A server with an administrator, for the scenarios about permissions.
 
 use std::time::Duration;
 

@@ -214,7 +214,7 @@ fn the_number_of_descendants_leaves_out_hidden_nodes() {
 #[tier(basic)]
 fn remote_clients_get_only_the_four_letter_words_of_monitors() {
     for (settings, is_remote) in [(&REMOTE[..], true), (&[][..], false)] {
-        run_scenario(&format!("rights-words-{is_remote}"), 0, |scenario| {
+        run_scenario(&format!("permissions-words-{is_remote}"), 0, |scenario| {
             let mut fixture = PermissionsFixture::start(scenario, settings)?;
             let server = fixture.cluster.members.server(0);
             for word in "conf cons dirs dump envi stat wchc wchp wchs isro mntr ruok srvr".split(' ') {

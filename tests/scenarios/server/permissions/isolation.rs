@@ -60,6 +60,167 @@ fn a_drain_in_one_namespace_neither_hides_nor_blocks_the_same_address_in_another
 }
 
 #[tier(basic)]
+fn teams_that_share_a_namespace_drain_only_their_own_services() {
+    run_scenario("isolation-shared-drains", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let cart = fixture.add_user("cart", "operator", "service:cart")?;
+        let colleague = fixture.add_user("colleague", "operator", "service:cart")?;
+        let shop = fixture.add_user("shop", "operator", "service:shop")?;
+        let drain = json!({"address": "127.0.9.1:80", "force": true});
+        register(&cart, "public", "cart", "127.0.9.1")?;
+        let started = cart.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure_fields(
+            &colleague.api().expect(201, "POST /v1/drains", &drain)?,
+            json!({"id": started["id"]}),
+        )?;
+
+        register(&shop, "public", "shop", "127.0.9.1")?;
+        ensure!(
+            count_listed(&shop, "public")? == 1,
+            "another team's drain hides the pod"
+        );
+        shop.api().expect(404, "GET /v1/drains/127.0.9.1:80", "")?;
+        shop.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure!(count_listed(&shop, "public")? == 0);
+
+        colleague.api().expect(200, "DELETE /v1/drains/127.0.9.1:80", "")?;
+        ensure!(count_listed(&shop, "public")? == 0);
+        fixture.root.api().expect(200, "DELETE /v1/drains/127.0.9.1:80", "")?;
+        ensure!(count_listed(&shop, "public")? == 1);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_account_that_fills_the_state_leaves_room_for_the_others() {
+    run_scenario("isolation-memory", 0, |scenario| {
+        const LIMIT: u64 = 4 << 20;
+        let mut fixture = PermissionsFixture::start(scenario, &[CLOSED[0], ("max-state-bytes", "4MiB")])?;
+        let hog = fixture.add_user("hog", "client", "path:/hog")?;
+        let prod = fixture.add_user("prod", "client", "namespace:prod")?;
+        let mut number = 0;
+        // Ephemeral nodes may use the reserve for registrations.
+        let mut fill = |session: &mut RawClient| {
+            let mut stored = 0;
+            for bytes in [20_000, 100] {
+                loop {
+                    number += 1;
+                    let path = format!("/hog/{number}");
+                    let created = session.call(&requests::create(&path, &vec![0; bytes], NodeMode::Ephemeral));
+                    if !created.is_ok_and(|reply| reply.is_ok()) {
+                        break;
+                    }
+                    stored += bytes as u64;
+                }
+            }
+            stored
+        };
+        let mut session = hog.zookeeper()?;
+        create_node(&mut session, "/hog", "")?;
+        let stored = fill(&mut session);
+        ensure!(
+            (LIMIT * 9 / 10..LIMIT).contains(&stored),
+            "one account has stored {stored} bytes"
+        );
+
+        // Neither a restart nor a new session gives the account another share.
+        let server = fixture.cluster.members.server(0);
+        server.terminate()?;
+        server.restart()?;
+        let stored = fill(&mut eventually(TIMEOUT, || hog.zookeeper())?);
+        ensure!(stored < 1_000, "the account has stored {stored} more bytes");
+
+        ensure!(register(&prod, "prod", "shop", "127.0.9.1")? == 200);
+        let publication = "POST /nacos/v1/cs/configs?tenant=prod&group=g&dataId=a&content=b";
+        ensure!(prod.http(prod.ports.nacos).request(publication, "")?.0 == 200);
+        fixture.add_user("newcomer", "viewer", "")?;
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn anonymous_clients_stay_out_of_the_tree_while_zookeeper_needs_a_login() {
+    run_scenario("isolation-anonymous", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[("anonymous", "http,nacos")])?;
+        let mut session = fixture.root.zookeeper()?;
+        create_node(&mut session, "/kafka/config/secret", "classified")?;
+        create_node(&mut session, "/locks/orders", "")?;
+        let anonymous = PermissionsClient::without_password(fixture.ports);
+        for line in [
+            "GET /v1/documents/kafka/config/secret",
+            "PUT /v1/documents/kafka/config/other",
+            "GET /v1/interfaces?root=/kafka",
+            "GET /v1/tree/node?path=/kafka/config/secret",
+        ] {
+            let (status, _) = anonymous.http(fixture.ports.http).request(line, "")?;
+            ensure!(matches!(status, 401 | 403), "{line}: {status}");
+        }
+        for (group, service, status) in [
+            ("locks", "orders", 403),
+            ("kafka", "shop", 403),
+            ("outlet", "shop", 200),
+            ("outlet", "cart", 200),
+        ] {
+            let line =
+                format!("POST /nacos/v1/ns/instance?groupName={group}&serviceName={service}&ip=127.0.9.1&port=80");
+            ensure!(
+                anonymous.http(fixture.ports.nacos).request(&line, "")?.0 == status,
+                "{group} {service}"
+            );
+        }
+        ensure!(register(&anonymous, "public", "shop", "127.0.9.1")? == 200);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_account_cannot_use_the_name_of_a_foreign_application() {
+    run_scenario("isolation-applications", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let mut root = fixture.root.zookeeper()?;
+        let instance = json!({"name": "bank", "id": "1", "address": "127.7.7.7", "port": 80,
+            "payload": {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
+                "metadata": {"dubbo.metadata.revision": "1"}}});
+        create_node(&mut root, "/services/bank/1", &instance.to_string())?;
+        create_node(&mut root, "/dubbo/cart.Spy/providers", "")?;
+        create_node(&mut root, "/dubbo/config", "")?;
+        let cart = fixture.add_user("cart", "operator", "service:cart*")?;
+        let mut session = cart.zookeeper()?;
+        for (application, is_created) in [("bank", false), ("cart", true)] {
+            let url = format!("dubbo%3A%2F%2F127.0.9.1%3A80%2Fcart.Spy%3Fapplication%3D{application}");
+            let request = format!("/dubbo/cart.Spy/providers/{url}");
+            let created = session.call(&requests::create(&request, b"", NodeMode::Ephemeral))?;
+            ensure!(created.is_ok() == is_created, "{application}");
+        }
+
+        let listed = |session: &mut RawClient, path| -> Result<String> {
+            Ok(String::from_utf8_lossy(&session.call(&requests::get_children(path))?.body).into_owned())
+        };
+        ensure!(listed(&mut root, "/services")?.contains("bank"));
+        ensure!(!listed(&mut session, "/services")?.contains("bank"));
+        ensure!(listed(&mut session, "/dubbo")?.contains("cart.Spy"));
+
+        cart.api().get("services/cart.Spy/instances")?;
+        create_node(&mut root, "/dubbo/mapping/cart.Spy", "bank")?;
+        ensure!(
+            fixture
+                .root
+                .api()
+                .get("services/cart.Spy/instances")?
+                .to_string()
+                .contains("127.7.7.7")
+        );
+        cart.api().expect(403, "GET /v1/services/cart.Spy/instances", "")?;
+
+        let setting = "/dubbo/config/dubbo.application.migration.step";
+        session.call(&requests::create(setting, b"FORCE_APPLICATION", NodeMode::Persistent))?;
+        let node = fixture.root.api().get(&format!("tree/node?path={setting}"))?;
+        ensure!(!node.to_string().contains("FORCE"), "{node}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn an_invented_follower_delays_only_the_drains_in_its_own_scope() {
     run_scenario("isolation-followers", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &[CLOSED[0], ("site", "east")])?;
@@ -124,6 +285,11 @@ fn an_acl_holds_against_a_search_by_prefix_and_another_spelling() {
                 register(&stranger, "public", service, "127.0.9.1")? == status,
                 "{service}"
             );
+        }
+        let mut session = stranger.zookeeper()?;
+        for (path, is_created) in [("/services/BANK", false), ("/services/BANKS", true)] {
+            let created = session.call(&requests::create(path, b"", NodeMode::Persistent))?;
+            ensure!(created.is_ok() == is_created, "{path}");
         }
         Ok(())
     });

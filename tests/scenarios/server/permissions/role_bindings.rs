@@ -1,7 +1,8 @@
 //! Accounts with different roles in different scopes.
 
 use anyhow::{Result, ensure};
-use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields};
+use orana_tests::clients::admin_client::{AdminClient, PASSWORD, ensure_fields, register_all, registration_path};
+use orana_tests::clients::http;
 use orana_tests::{TestScenario, run_scenario, tier};
 use serde_json::json;
 
@@ -121,6 +122,69 @@ fn can_i_explains_each_binding() {
         );
         let denial = can_i("operate config:app -n prod");
         ensure!(denial.is_err_and(|error| error.to_string().contains("no role binding grants operate")));
+        Ok(())
+    });
+}
+
+/// The HTML of a console page.
+fn page(client: &PermissionsClient, port: u16, path: &str) -> Result<String> {
+    let (status, html) = http::request(port, "GET", path, client.api().headers(), "")?;
+    ensure!(status == 200, "{path}: {status} {html}");
+    Ok(html)
+}
+
+#[tier(basic)]
+fn the_console_offers_only_the_actions_that_the_bindings_allow() {
+    run_scenario("bindings-console", 0, |scenario| {
+        let (fixture, tester) = start(scenario)?;
+        let reader = fixture.add_user_with("rita", "operator=namespace:test reader=namespace:prod")?;
+        let of_shop = fixture.add_user_with("sam", "viewer operator=service:shop")?;
+        let unlimited = fixture.add_user_with("una", "operator viewer=namespace:prod")?;
+        let root = fixture.root.api().with("If-None-Match: *");
+        root.expect(201, "PUT /v1/configs/prod/G/shop", CONTENT)?;
+        for name in ["shop", "bank"] {
+            let register = format!("POST /nacos/v1/ns/instance?serviceName={name}&ip=10.0.0.1&port=1&ephemeral=false");
+            fixture.root.http(fixture.ports.nacos).expect(200, &register, "")?;
+        }
+        for (client, path, action, is_offered) in [
+            (&tester, "/configs?namespace=test", "/transfer/export", true),
+            (&tester, "/configs?namespace=prod", "/transfer/export", false),
+            (&tester, "/configs/prod/G/app", "/transfer/clone", false),
+            (&tester, "/configs/prod/G/app", "/app/delete", false),
+            (&tester, "/configs/test/G/app", "/app/delete", true),
+            (&reader, "/configs/prod/G/app", "/transfer/export", true),
+            (&of_shop, "/configs/prod/G/shop", "/shop/delete", true),
+            (&of_shop, "/configs/prod/G/app", "/app/delete", false),
+            (&of_shop, "/services/shop", "/addresses/drain", true),
+            (&of_shop, "/services/bank", "/addresses/drain", false),
+            (&tester, "/namespaces", "/namespaces/new", false),
+            (&unlimited, "/namespaces", "/namespaces/new", true),
+        ] {
+            let html = page(client, fixture.ports.http, path)?;
+            ensure!(html.contains(action) == is_offered, "{path} and {action}: {html}");
+        }
+        reader
+            .api()
+            .expect(200, "POST /v1/transfers/export?namespace=prod", "")?;
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_account_form_suggests_existing_scopes() {
+    run_scenario("bindings-form", 0, |scenario| {
+        let (fixture, _) = start(scenario)?;
+        let mut provider = fixture.root.zookeeper()?;
+        let providers = [
+            registration_path("a.B", "h:1", "application=stock"),
+            registration_path("a.B", "h:2", "application=st*"),
+        ];
+        register_all(&mut provider, &providers)?;
+        let html = page(&fixture.root, fixture.ports.http, "/access/new-user")?;
+        for scope in ["namespace:prod", "group:G", "service:a.B", "service:stock"] {
+            ensure!(html.contains(&format!("<option value=\"{scope}\">")), "{scope}: {html}");
+        }
+        ensure!(!html.contains("service:st*"));
         Ok(())
     });
 }

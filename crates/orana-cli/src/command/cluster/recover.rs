@@ -1,5 +1,5 @@
-//! `orana cluster recover`: starts a new cluster from the data of one member, after the majority was lost for
-//! good. It needs no running server.
+//! `orana cluster recover`: starts a new cluster from the data of one member, after quorum was lost for good. It needs
+//! no running server.
 
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;

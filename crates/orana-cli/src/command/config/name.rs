@@ -54,7 +54,7 @@ fn choose_group(key: &str, groups: &[String], may_create: bool) -> Result<String
 }
 
 impl ConfigScope<'_> {
-    pub(super) fn namespace_or_default(&self) -> Result<String, CommandError> {
+    pub(in crate::command) fn namespace_or_default(&self) -> Result<String, CommandError> {
         match &self.namespace {
             Some(id) => Ok(id.clone()),
             None => self.client.as_ref().default_namespace(),
@@ -62,7 +62,7 @@ impl ConfigScope<'_> {
     }
 
     /// A text that exists, or is deleted.
-    pub(super) fn find(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
+    pub(in crate::command) fn find(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
         self.find_name(name).map(ConfigPath::from)
     }
 

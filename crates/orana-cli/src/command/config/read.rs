@@ -199,6 +199,7 @@ pub(super) fn listeners(scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), 
     }
     let rows = list.listeners.iter().map(|listener| {
         let state = match (listener.current, listener.canary) {
+            (false, _) if listener.rejection.is_some() => "rejected",
             (false, _) => "behind",
             (true, true) => "canary",
             (true, false) => "current",

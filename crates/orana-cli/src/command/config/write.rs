@@ -10,6 +10,7 @@ use orana_api::configs::{DeleteConfig, GetConfig, PutConfig, RestoreVersion};
 use orana_api::{ContentBytes, TimeSpan};
 
 use super::name::{ConfigScope, NameArgs};
+use super::staged::StagingArgs;
 use crate::command::change::report;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::confirmation::ConfirmationArgs;
@@ -29,6 +30,9 @@ pub(super) struct ChangeArgs {
 }
 
 #[derive(Args)]
+#[command(mut_arg("group", |group| group
+    .help("Config group. Required if the data ID exists only outside DEFAULT_GROUP \
+           [default: DEFAULT_GROUP; for a rule, Dubbo's group]")))]
 pub(in crate::command) struct PutArgs {
     #[command(flatten)]
     name: NameArgs,
@@ -52,6 +56,8 @@ pub(in crate::command) struct PutArgs {
     revert_after: Option<TimeSpan>,
     #[command(flatten)]
     change: ChangeArgs,
+    #[command(flatten)]
+    staging: StagingArgs,
 }
 
 #[derive(Args)]
@@ -60,6 +66,8 @@ pub(in crate::command) struct EditArgs {
     name: NameArgs,
     #[command(flatten)]
     change: ChangeArgs,
+    #[command(flatten)]
+    staging: StagingArgs,
 }
 
 #[derive(Args)]
@@ -115,7 +123,7 @@ impl ChangeArgs {
         report(scope.client, &send(self.dry_run)?, outcome)
     }
 
-    fn publish(&self, scope: &ConfigScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
+    pub(super) fn publish(&self, scope: &ConfigScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
         self.apply(scope, "published", |dry_run| {
             let request = PutConfig {
                 dry_run,
@@ -159,7 +167,7 @@ impl PutArgs {
             revert_after: self.revert_after,
             ..PutConfig::default()
         };
-        self.change.publish(scope, &write)
+        self.staging.publish(scope, &self.change, &write)
     }
 }
 
@@ -220,7 +228,7 @@ impl EditArgs {
             if_match: Some(stored.etag),
             ..PutConfig::default()
         };
-        let published = self.change.publish(scope, &write);
+        let published = self.staging.publish(scope, &self.change, &write);
         if matches!(published, Err(CommandError::Message(..))) {
             match rescue(&write.content) {
                 Ok(file) => print::note(format_args!("your edits are saved in {}", file.display())),

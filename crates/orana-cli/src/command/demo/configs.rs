@@ -9,6 +9,7 @@ use crate::failure::CommandError;
 
 pub(super) const GROUP: &str = "SHOP";
 pub(super) const PAYMENT: &str = "payment-service.yaml";
+pub(super) const SEARCH: &str = "mall-search.yaml";
 
 /// A configuration that each namespace has.
 struct ShopConfig {
@@ -20,7 +21,7 @@ struct ShopConfig {
     content: &'static str,
 }
 
-const CONFIGS: [ShopConfig; 4] = [
+const CONFIGS: [ShopConfig; 5] = [
     ShopConfig {
         data_id: "order-service.yaml",
         format: "yaml",
@@ -48,6 +49,13 @@ const CONFIGS: [ShopConfig; 4] = [
         application: "mall-gateway",
         description: "Routes of the gateway",
         content: include_str!("texts/mall-gateway.yaml"),
+    },
+    ShopConfig {
+        data_id: SEARCH,
+        format: "yaml",
+        application: "mall-search",
+        description: "Index and paging of the search",
+        content: include_str!("texts/mall-search.yaml"),
     },
 ];
 

@@ -141,7 +141,7 @@ impl NacosExportArgs {
             }
             print::note("warning: this account has scopes, so the export omits everything outside them");
         }
-        // Only a warning, because the loss of the majority is a reason to move back.
+        // Only a warning, because the loss of quorum is a reason to move back.
         if server.download("/health/writable", |_| Ok(())).is_err() {
             print::note(
                 "warning: this member cannot write, so it may lack the latest changes of the others; \

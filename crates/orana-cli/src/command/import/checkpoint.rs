@@ -3,7 +3,7 @@
 //! the transaction that has created it and the one that has changed it last, so one number stands for
 //! hundreds of nodes.
 //!
-//! The journal is stored in the destination, where it is as safe as the nodes and can be used from any
+//! The checkpoint is stored in the destination, where it is as safe as the nodes and can be used from any
 //! host.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +44,7 @@ struct CheckpointDocument {
 }
 
 impl ImportCheckpoint {
-    /// Reads the journal of a registry. It is empty before the first import.
+    /// Reads the checkpoint of a registry. It is empty before the first import.
     pub(super) async fn load(server: &ServerArgs, source: &str) -> Result<ImportCheckpoint, CommandError> {
         let path = format!("/v1/imports/checkpoints/{}", encode_segment(source));
         let api = server.api(CHANGE_TIMEOUT)?;
@@ -117,7 +117,7 @@ impl ImportCheckpoint {
         self.lease = None;
     }
 
-    /// Saves the journal if it has changed some time ago.
+    /// Saves the checkpoint if it has changed some time ago.
     pub(super) async fn save_if_due(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         if self.saved.elapsed() >= SAVE_INTERVAL {
             self.save(server).await
@@ -126,7 +126,7 @@ impl ImportCheckpoint {
         }
     }
 
-    /// Saves the journal if it has changed.
+    /// Saves the checkpoint if it has changed.
     pub(super) async fn save(&mut self, server: &ServerArgs) -> Result<(), CommandError> {
         self.saved = Instant::now();
         if !self.is_changed {

@@ -1,4 +1,4 @@
-//! The tree to which nodes are copied. Remembers in the journal what it writes, and removes only that.
+//! The tree to which nodes are copied. Remembers in the checkpoint what it writes, and removes only that.
 
 use orana_wire::zookeeper::request::{CreateRequest, PathAndVersion, PathAndWatch};
 use orana_wire::zookeeper::{ClientRequest, MultiOp, MultiResult, ServerReply, Stat};

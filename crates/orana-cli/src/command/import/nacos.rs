@@ -221,7 +221,7 @@ async fn read_instances(
 }
 
 impl PolledImport<'_> {
-    /// The documents in the journal that `--only` includes. Namespaces come last, so that they can be removed.
+    /// The documents in the checkpoint that `--only` includes. Namespaces come last, so that they can be removed.
     fn imported_documents(&self) -> Vec<DocumentId> {
         let imported = self
             .checkpoint

@@ -26,7 +26,7 @@ pub(super) trait PolledRegistry {
     /// Copies everything that has changed, and returns the live instances.
     async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError>;
 
-    /// Removes everything that the journal lists and that was not changed since. Returns the number of
+    /// Removes everything that the checkpoint lists and that was not changed since. Returns the number of
     /// changed ones.
     async fn undo(&mut self, import: &mut PolledImport<'_>) -> Result<usize, CommandError>;
 }

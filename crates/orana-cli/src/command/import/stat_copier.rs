@@ -84,8 +84,8 @@ fn difference(node: &CopiedNode, copy: &Stat, is_imported: bool) -> Option<NodeS
 pub(super) async fn send_stats(server: &ServerArgs, request: &ImportStats) -> Result<ImportedStats, CommandError> {
     let response = server.api(CHANGE_TIMEOUT)?.send(request).await;
     response.map_err(|error| match CommandError::from(error) {
-        CommandError::Message(kind, reason) => {
-            let message = format!("the server cannot keep counters, versions and times: {reason}");
+        CommandError::Message(kind, mut message) => {
+            message.text = format!("the server cannot keep counters, versions and times: {message}");
             CommandError::Message(kind, message)
         }
         other => other,

@@ -1,7 +1,7 @@
 //! Copies nodes from one tree to another. Reads both, and writes only the differences.
 //!
 //! ```text
-//!  pending paths ─▶ list (children, access lists) ─▶ parts of 8 MB ─▶ compare ─▶ write ─▶ pending children
+//!  pending paths ─▶ list (children, ACLs) ─▶ parts of 8 MB ─▶ compare ─▶ write ─▶ pending children
 //!                                                                                └▶ stat_copier.rs
 //! ```
 //!

@@ -37,7 +37,7 @@ pub(super) struct ZooKeeperImport<'a> {
     destination: ServerEndpoints,
     /// The nodes to copy, with everything below them.
     paths: Vec<String>,
-    /// Names the journal.
+    /// Names the checkpoint.
     name: String,
 }
 
@@ -234,7 +234,7 @@ impl ZooKeeperImport<'_> {
             match (source, ImportSession::open(&self.destination).await) {
                 (Ok(source), Ok(destination)) => {
                     copier.source = source;
-                    // The journal stays: it has marks that are not saved yet.
+                    // The checkpoint stays: it has marks that are not saved yet.
                     copier.destination.session = destination;
                     return Ok(true);
                 }

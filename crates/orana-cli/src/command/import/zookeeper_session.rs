@@ -85,15 +85,15 @@ impl ServerEndpoints {
         let account = match &target.credentials {
             _ if !is_private && !target.allows_plain => None,
             Credentials::Anonymous => None,
-            Credentials::Password { user, password } => Some(format!("{user}:{password}")),
+            Credentials::Password { user, password } => Some(format!("{user}:{}", password.expose())),
             // An open port would ignore it, and then reject single nodes for a reason that is hard to guess.
-            Credentials::Token(token) if token.starts_with(SESSION_PREFIX) => {
+            Credentials::Token(token) if token.expose().starts_with(SESSION_PREFIX) => {
                 let message = "the import also logs in on the port for ZooKeeper clients, where the session of `orana \
                                login` is not valid; add `--user NAME`, or set ORANA_TOKEN";
                 return Err(CommandError::new(FailureKind::Forbidden, message));
             }
             // The server accepts a token as the password of any name.
-            Credentials::Token(token) => Some(format!("token:{token}")),
+            Credentials::Token(token) => Some(format!("token:{}", token.expose())),
         };
         Ok(ServerEndpoints {
             addresses: vec![address],

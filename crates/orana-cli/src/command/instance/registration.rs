@@ -6,12 +6,13 @@ use clap::Args;
 use orana_api::TimeSpan;
 use orana_api::client::{ApiClient, ClientError, Deregistration};
 use orana_api::instances::InstanceRequest;
+use orana_core::NamespaceId;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{parse_entry, parse_weight};
+use super::{parse_entry, parse_finite};
 use crate::args::grammar::{parse_address, parse_duration};
-use crate::args::namespace_args::{NamespaceArgs, PUBLIC};
+use crate::args::namespace_args::NamespaceArgs;
 use crate::args::operator_args::OperatorArgs;
 use crate::args::output_args::OutputArgs;
 use crate::args::server_args::{CHANGE_TIMEOUT, unless_silent};
@@ -36,7 +37,7 @@ pub(crate) struct RegisterArgs {
     #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
     /// Load-balancing weight [default: 100]
-    #[arg(long, value_parser = parse_weight)]
+    #[arg(long, value_parser = parse_finite)]
     weight: Option<f64>,
     /// Remove the instance after this long without a heartbeat, from 1s to 1h [default: 15s]
     #[arg(long, value_name = "TIME")]
@@ -74,29 +75,39 @@ struct ChangedRegistration<'a> {
     id: &'a str,
 }
 
-fn report(output: OutputArgs, verb: &str, service: &str, id: &str) -> Result<(), CommandError> {
-    let namespace = PUBLIC;
-    let message = format!("{verb} `{id}` of service `{service}` in namespace `{namespace}`");
-    output.report(&ChangedRegistration { namespace, service, id }, &message)
+/// The server and namespace that a command registers in.
+struct Target {
+    api: ApiClient,
+    namespace: NamespaceId,
+    output: OutputArgs,
 }
 
 impl TargetArgs {
-    /// Fails rather than write to a different namespace than the selected one.
-    fn api(&self) -> Result<ApiClient, CommandError> {
-        let namespace = self.namespace.or_default(&self.client)?;
-        if namespace != PUBLIC {
-            let message = format!(
-                "HTTP registrations are not supported in namespace `{namespace}`; use `-n {PUBLIC}` or a Nacos client"
-            );
-            return Err(CommandError::new(FailureKind::Usage, message));
-        }
-        self.client.as_ref().api(CHANGE_TIMEOUT)
+    fn resolve(&self) -> Result<Target, CommandError> {
+        let name = self.namespace.or_default(&self.client)?;
+        let namespace = NamespaceId::parse(&name).map_err(|error| {
+            CommandError::new(FailureKind::Usage, format!("cannot use namespace `{name}`: {error}"))
+        })?;
+        Ok(Target {
+            api: self.client.as_ref().api(CHANGE_TIMEOUT)?.in_namespace(&namespace),
+            namespace,
+            output: self.client.output(),
+        })
+    }
+}
+
+impl Target {
+    fn report(&self, verb: &str, service: &str, id: &str) -> Result<(), CommandError> {
+        let namespace = self.namespace.as_str();
+        let message = format!("{verb} `{id}` of service `{service}` in namespace `{namespace}`");
+        self.output
+            .report(&ChangedRegistration { namespace, service, id }, &message)
     }
 }
 
 impl RegisterArgs {
     pub(super) fn run(self) -> Result<(), CommandError> {
-        let api = self.target.api()?;
+        let target = self.target.resolve()?;
         let client = &self.target.client;
         let request = InstanceRequest {
             service: self.service,
@@ -108,26 +119,26 @@ impl RegisterArgs {
             ..InstanceRequest::default()
         };
         if !self.once {
-            return block_on(HeldRegistration { api, request }.hold(client.output()));
+            return block_on(HeldRegistration { target, request }.hold());
         }
-        let registered = client.wait(async { Ok(api.register(&request).await?) })?;
-        report(client.output(), "registered", &request.service, &registered.id)
+        let registered = client.wait(async { Ok(target.api.register(&request).await?) })?;
+        target.report("registered", &request.service, &registered.id)
     }
 }
 
 impl RegistrationArgs {
     pub(super) fn renew(self) -> Result<(), CommandError> {
-        let api = self.target.api()?;
+        let target = self.target.resolve()?;
         let client = &self.target.client;
-        client.wait(async { Ok(api.renew_instance(&self.service, &self.id).await?) })?;
-        report(client.output(), "renewed", &self.service, &self.id)
+        client.wait(async { Ok(target.api.renew_instance(&self.service, &self.id).await?) })?;
+        target.report("renewed", &self.service, &self.id)
     }
 
     pub(super) fn deregister(self) -> Result<(), CommandError> {
-        let api = self.target.api()?;
+        let target = self.target.resolve()?;
         let client = &self.target.client;
-        client.wait(async { Ok(deregister(&api, &self.service, &self.id).await?) })?;
-        report(client.output(), "deregistered", &self.service, &self.id)
+        client.wait(async { Ok(deregister(&target.api, &self.service, &self.id).await?) })?;
+        target.report("deregistered", &self.service, &self.id)
     }
 }
 
@@ -143,32 +154,32 @@ async fn deregister(api: &ApiClient, service: &str, id: &str) -> Result<(), Clie
 
 /// An instance that exists as long as this command runs.
 struct HeldRegistration {
-    api: ApiClient,
+    target: Target,
     request: InstanceRequest,
 }
 
 impl HeldRegistration {
     /// Registers the instance, renews it until the process gets a signal, then removes it.
-    async fn hold(&self, output: OutputArgs) -> Result<(), CommandError> {
+    async fn hold(&self) -> Result<(), CommandError> {
         let failed = |error: String| CommandError::new(FailureKind::Failed, error);
         let signal = |kind| signal(kind).map_err(|error| failed(format!("cannot install a signal handler: {error}")));
         let mut terminate = signal(SignalKind::terminate())?;
         let mut interrupt = signal(SignalKind::interrupt())?;
-        let registration = async { Ok(self.api.register(&self.request).await?) };
-        let registered = unless_silent(&self.api, registration).await?;
+        let registration = async { Ok(self.target.api.register(&self.request).await?) };
+        let registered = unless_silent(&self.target.api, registration).await?;
         let (Some(lease), Some(ttl)) = (&registered.lease, &registered.ttl) else {
             return Err(failed("the server has not responded with a lease".to_owned()));
         };
         let ttl = parse_duration(ttl).map_err(|error| failed(error.to_string()))?;
         let service = &self.request.service;
-        report(output, "registered", service, &registered.id)?;
+        self.target.report("registered", service, &registered.id)?;
         print::note("press Ctrl-C to deregister it");
         tokio::select! {
             () = self.renew(lease, ttl / 3) => {}
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        match deregister(&self.api, service, &registered.id).await {
+        match deregister(&self.target.api, service, &registered.id).await {
             // It has expired.
             Err(error) if error.is_not_found() => Ok(()),
             removed => Ok(removed?),
@@ -177,13 +188,13 @@ impl HeldRegistration {
 
     /// Never returns. Failures are reported once, because the instance may exist longer than they last.
     async fn renew(&self, lease: &str, interval: Duration) {
-        let renewals = self.api.clone().with_timeout(interval);
+        let renewals = self.target.api.clone().with_timeout(interval);
         let mut is_failing = false;
         loop {
             tokio::time::sleep(if is_failing { RETRY_DELAY } else { interval }).await;
             let renewed = match renewals.renew_lease(lease).await {
                 Err(error) if error.is_not_found() => {
-                    let registered = self.api.register(&self.request).await;
+                    let registered = self.target.api.register(&self.request).await;
                     registered.map(|_| print::note("the registration had expired and was made again"))
                 }
                 renewed => renewed.map(drop),

@@ -3,7 +3,7 @@
 use clap::{ArgGroup, Args};
 use orana_api::services::ChangeInstance;
 
-use super::{InstanceArgs, parse_entry, parse_weight};
+use super::{InstanceArgs, parse_entry, parse_finite};
 use crate::discovery::server_service::health;
 use crate::failure::CommandError;
 
@@ -13,7 +13,7 @@ pub(crate) struct UpdateArgs {
     #[command(flatten)]
     instance: InstanceArgs,
     /// Load-balancing weight on the client's own scale, where the default is 1 for Nacos and 100 otherwise
-    #[arg(long, group = "setting", value_parser = parse_weight)]
+    #[arg(long, group = "setting", value_parser = parse_finite)]
     weight: Option<f64>,
     /// Override a metadata entry; can be repeated
     #[arg(long, group = "setting", value_name = "KEY=VALUE", value_parser = parse_entry)]

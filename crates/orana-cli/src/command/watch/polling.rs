@@ -38,7 +38,7 @@ impl WatchCommand {
                 Err(CommandError::Message(FailureKind::Unreachable, reason)) => {
                     revisions.back_off();
                     if !std::mem::replace(&mut is_lost, true) {
-                        self.print_events(&None, vec![ListingEvent::Lost { reason }])?;
+                        self.print_events(&None, vec![ListingEvent::Lost { reason: reason.text }])?;
                     }
                 }
                 // The service has gone between two requests.

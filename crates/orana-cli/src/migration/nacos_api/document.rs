@@ -67,7 +67,7 @@ fn hash(content: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// For the journal.
+/// For the checkpoint.
 impl fmt::Display for DocumentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [kind, parts @ ..] = match self {
@@ -233,17 +233,12 @@ impl DocumentId {
 }
 
 fn instance_content(instance: &Instance) -> u64 {
-    let content = hash((
+    hash((
         instance.weight.to_bits(),
         metadata_text(instance),
         &instance.cluster_name,
-    ));
-    // Journals of earlier imports have the hashes of enabled instances without this field.
-    if instance.enabled {
-        content
-    } else {
-        hash((content, false))
-    }
+        instance.enabled,
+    ))
 }
 
 /// A JSON object with sorted keys.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_api::client::excerpt;
+use orana_core::Secret;
 use orana_wire::nacos::{Instance, content_md5};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
@@ -48,7 +49,7 @@ pub(super) fn check_change(response: &[u8]) -> Result<(), String> {
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct Login {
     #[serde(deserialize_with = "or_default")]
-    pub(super) access_token: String,
+    pub(super) access_token: Secret,
 }
 
 #[derive(Deserialize)]

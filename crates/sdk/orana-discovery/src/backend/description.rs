@@ -74,7 +74,7 @@ pub const COMMON_PARAMETERS: &[UrlParameter] = &[
         "save a list to disk before subscribers are notified",
     ),
     parameter("subscribe", "true", "subscribe to providers here"),
-    parameter("timeout", "10000 ms", "timeout of a request"),
+    parameter("timeout", "10000 ms, for zookeeper 30000 ms", "timeout of a request"),
     parameter("weight", "100", "share of calls compared with other registries"),
     parameter("zone", "", "calls of this zone use this registry"),
 ];

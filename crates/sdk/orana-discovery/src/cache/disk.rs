@@ -18,6 +18,8 @@ type CachedUrls = HashMap<String, Vec<ServiceUrl>>;
 pub(crate) struct DiskCache {
     file: CacheFile,
     pub(crate) synchronous: bool,
+    /// The suffix of its keys.
+    scope: String,
     /// The content of the file. Loaded at first use, dropped when the registry responds.
     cached: Mutex<Arc<OnceCell<CachedUrls>>>,
     /// Counts changes. A save covers all changes up to the count at its start.
@@ -34,6 +36,7 @@ impl DiskCache {
         DiskCache {
             file: CacheFile::new(&settings.file),
             synchronous: settings.synchronous,
+            scope: settings.scope.clone(),
             cached: Mutex::default(),
             changes: AtomicU64::new(0),
             changed: Notify::new(),
@@ -67,7 +70,10 @@ impl DiskCache {
                 }
             })
             .await;
-        table.get(key).filter(|urls| !urls.is_empty()).cloned()
+        table
+            .get(&format!("{key}{}", self.scope))
+            .filter(|urls| !urls.is_empty())
+            .cloned()
     }
 
     /// Drops the loaded content. Called when the registry responds.
@@ -104,7 +110,8 @@ impl DiskCache {
     }
 
     /// Saves the lists, which include all changes up to `count`.
-    pub(crate) async fn save(&self, count: u64, lists: Vec<(String, Vec<ServiceUrl>)>) -> Result<(), CacheError> {
+    pub(crate) async fn save(&self, count: u64, mut lists: Vec<(String, Vec<ServiceUrl>)>) -> Result<(), CacheError> {
+        lists.iter_mut().for_each(|(key, _)| key.push_str(&self.scope));
         let file = self.file.clone();
         let saved = tokio::task::spawn_blocking(move || file.save(&lists)).await;
         if matches!(saved, Ok(Ok(()))) {

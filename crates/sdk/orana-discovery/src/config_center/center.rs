@@ -1,5 +1,5 @@
-//! The policy of a config center, the same for every product: keeps subscriptions alive across
-//! failures and remembers the last values. Knows no protocol and does not interpret the texts.
+//! The config center logic that all products share. It keeps subscriptions alive across failures and remembers the
+//! latest values. It knows no protocol and does not interpret the content.
 
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ use super::{ConfigBackend, ConfigBackends, ConfigContent, ConfigKey, ConfigSetti
 use crate::backend::ConnectionStatus;
 use crate::error::{RegistryError, RegistryErrorKind};
 use crate::policy_state::PolicyHandle;
+use crate::status::ConnectionReport;
 
 /// A config center at one address. Cheap to clone. The connection closes with the last clone and
 /// subscription.
@@ -58,30 +59,36 @@ impl ConfigCenter {
     /// - Always: [`RegistryErrorKind::Closed`] and [`RegistryErrorKind::Invalid`].
     pub async fn subscribe(&self, group: &str, key: &str) -> Result<ConfigSubscription, RegistryError> {
         let shared = &self.0.shared;
-        let key = self.key(group, key)?;
-        let (guard, watch) = self
-            .0
-            .subscribe(key.clone(), shared.policy.settings.retry, SharedConfigValue::new)?;
         // If this future is canceled, dropping the subscription removes the key.
-        let mut subscription = ConfigSubscription {
-            values: watch.value.value.subscribe(),
-            key,
-            _guard: Arc::new(guard),
+        let mut subscription = self.subscribe_in_background(group, key)?;
+        let check = shared.policy.settings.check;
+        let until = match check {
+            true => Instant::now() + shared.policy.settings.timeout,
+            false => shared.unchecked_deadline(),
         };
-        if !subscription.current().is_known() {
-            let check = shared.policy.settings.check;
-            let until = match check {
-                true => Instant::now() + shared.policy.settings.timeout,
-                false => shared.unchecked_deadline(),
-            };
-            if let Err(error) = shared.wait(watch.progress.subscribe(), until, check).await
-                && (check || error.kind() == RegistryErrorKind::Invalid)
-            {
-                return Err(error.with_path(watch.key.to_string()));
-            }
+        if let Err(error) = subscription.wait(until, check).await
+            && (check || error.kind() == RegistryErrorKind::Invalid)
+        {
+            return Err(error);
         }
         subscription.values.mark_unchanged();
         Ok(subscription)
+    }
+
+    /// Subscribes to a key without waiting for its value; see [`ConfigSubscription::wait_known`].
+    ///
+    /// # Errors
+    /// [`RegistryErrorKind::Closed`] and [`RegistryErrorKind::Invalid`].
+    pub fn subscribe_in_background(&self, group: &str, key: &str) -> Result<ConfigSubscription, RegistryError> {
+        let key = self.key(group, key)?;
+        let retry = self.0.shared.policy.settings.retry;
+        let (guard, watch) = self.0.subscribe(key.clone(), retry, SharedConfigValue::new)?;
+        Ok(ConfigSubscription {
+            values: watch.value.value.subscribe(),
+            progress: watch.progress.subscribe(),
+            key,
+            guard: Arc::new(guard),
+        })
     }
 
     /// Reads a text once, without a subscription.
@@ -108,6 +115,27 @@ impl ConfigCenter {
             .await
     }
 
+    /// Stores a text if the present one is `before`, where `None` stands for no text. Returns whether it has.
+    ///
+    /// # Errors
+    /// As [`ConfigCenter::publish`], or the text is empty. After a timeout or a lost connection, it may have been stored.
+    pub async fn replace(
+        &self,
+        group: &str,
+        key: &str,
+        before: Option<&str>,
+        text: &str,
+    ) -> Result<bool, RegistryError> {
+        let shared = &self.0.shared;
+        let key = self.key(group, key)?;
+        self.check_length(&key, text)?;
+        if text.is_empty() {
+            return Err(shared.error(RegistryErrorKind::Invalid, "a conditional write cannot remove a text"));
+        }
+        let before = before.filter(|before| !before.is_empty());
+        shared.request(shared.policy.backend.replace(&key, before, text)).await
+    }
+
     /// Removes a text. A missing one is no error.
     ///
     /// # Errors
@@ -120,6 +148,11 @@ impl ConfigCenter {
     /// The connection status.
     pub fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
         self.0.shared.connection_status.clone()
+    }
+
+    /// The state of the connection and of the subscriptions.
+    pub fn report(&self) -> ConnectionReport {
+        self.0.shared.report()
     }
 
     /// The address, without credentials.

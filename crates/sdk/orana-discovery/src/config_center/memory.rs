@@ -84,6 +84,23 @@ impl ConfigBackend for MemoryConfigBackend {
         Box::pin(async { self.run_request("publish", |state| put(state, key, text)) })
     }
 
+    fn replace<'a>(
+        &'a self,
+        key: &'a ConfigKey,
+        before: Option<&'a str>,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>> {
+        Box::pin(async move {
+            self.run_request("publish", |state| {
+                let is_unchanged = state.content.0.get(key).map(|present| &**present) == before;
+                if is_unchanged {
+                    put(state, key, text);
+                }
+                is_unchanged
+            })
+        })
+    }
+
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async { self.run_request("remove", |state| put(state, key, "")) })
     }

@@ -66,6 +66,17 @@ pub const DEFAULT_GROUP: &str = "dubbo";
 /// exist.
 pub type ConfigContent = Option<Arc<str>>;
 
+/// A text that a subscriber has received and cannot use.
+#[derive(Debug)]
+pub struct RejectedText {
+    /// Its key.
+    pub key: ConfigKey,
+    /// The text.
+    pub text: Arc<str>,
+    /// For operators. It must not contain secrets.
+    pub reason: String,
+}
+
 /// The protocol of one config center product, the part of Dubbo's `DynamicConfiguration` that
 /// differs between products.
 ///
@@ -77,6 +88,18 @@ pub trait ConfigBackend: Send + Sync + 'static {
 
     /// Stores a text and replaces an existing one.
     fn publish<'a>(&'a self, key: &'a ConfigKey, text: &'a str) -> BoxFuture<'a, Result<(), RegistryError>>;
+
+    /// Stores a text if the present one is `before`, where `None` stands for no text. Returns whether it has.
+    fn replace<'a>(
+        &'a self,
+        key: &'a ConfigKey,
+        before: Option<&'a str>,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>>;
+
+    /// Tells the product that a subscriber cannot use a text, for as long as `rejection` exists and that text is the
+    /// latest one. Most products have no way to hear of it.
+    fn report_rejection(&self, _rejection: &Arc<RejectedText>) {}
 
     /// Removes a text. A missing one is no error.
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>>;

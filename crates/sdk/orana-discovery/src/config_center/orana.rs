@@ -1,13 +1,14 @@
-//! The config center of `orana server` over its HTTP API. The texts are those of ZooKeeper clients:
-//! `/NAMESPACE/config/GROUP/KEY`.
+//! The config center of `orana server` over its HTTP API. In the namespace `public`, the texts are the nodes
+//! `/ROOT/config/GROUP/KEY` of ZooKeeper clients. In every namespace, they are the configs of Nacos clients.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use orana_api::instances::StoredDocument;
 use orana_core::{BoxFuture, ServiceUrl};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver, ConfigSender, DEFAULT_GROUP};
+use super::{ConfigBackend, ConfigContent, ConfigKey, ConfigReceiver, ConfigSender, DEFAULT_GROUP, RejectedText};
 use crate::backend::orana::{self, OranaSession, TopicListener};
 use crate::backend::tls::TLS_PARAMETERS;
 use crate::backend::{BackendDescription, BackendEntry, ConnectionStatus, parameter};
@@ -21,11 +22,23 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
     description: BackendDescription {
         parameters: &[
             parameter("backup", "", "additional members of the cluster: HOST:PORT,HOST:PORT"),
-            parameter("namespace", "dubbo", "root node of all groups: /NAMESPACE/config"),
+            parameter(
+                "client-address",
+                "",
+                "IP address by which canary releases and rollouts select this client",
+            ),
+            parameter("namespace", "public", "ID of the namespace"),
+            parameter("password", "", "password of the user, or without a user a token"),
+            parameter(
+                "root",
+                "dubbo",
+                "in `public`, the root node of all groups: /ROOT/config",
+            ),
             TLS_PARAMETERS[0],
             TLS_PARAMETERS[1],
             TLS_PARAMETERS[2],
             TLS_PARAMETERS[3],
+            parameter("username", "", "user or service account"),
         ],
         ..orana::DESCRIPTION
     },
@@ -33,17 +46,30 @@ pub(super) const ENTRY: BackendEntry<dyn ConfigBackend> = BackendEntry {
 
 struct OranaConfigBackend {
     session: OranaSession,
+    rejections: Rejections,
 }
 
+/// Each subscriber holds at most one.
+type Rejections = Arc<Mutex<Vec<Weak<RejectedText>>>>;
+
 fn connect(url: &ServiceUrl) -> Result<Arc<dyn ConfigBackend>, RegistryError> {
-    let namespace = url.parameter("namespace").unwrap_or(DEFAULT_GROUP);
-    let session = OranaSession::start(&url.edit().set("group", namespace).build())?;
-    Ok(Arc::new(OranaConfigBackend { session }))
+    let root = url.parameter("root").unwrap_or(DEFAULT_GROUP);
+    Ok(Arc::new(OranaConfigBackend {
+        session: OranaSession::start(&url.edit().set("group", root).build())?,
+        rejections: Rejections::default(),
+    }))
 }
 
 impl OranaConfigBackend {
     fn path(&self, key: &ConfigKey) -> String {
-        format!("{}/config/{key}", self.session.settings.root)
+        let settings = &self.session.settings;
+        let root = settings.document_root();
+        if settings.namespace.is_public() {
+            return format!("{root}/config/{key}");
+        }
+        // As Dubbo spells such keys in Nacos.
+        let [group, key] = [key.group(), key.key()].map(|name| name.replace('/', "-"));
+        format!("{root}/config/{group}/{key}")
     }
 }
 
@@ -59,6 +85,29 @@ impl ConfigBackend for OranaConfigBackend {
         Box::pin(async { self.session.put_document(&self.path(key), text, None).await.map(drop) })
     }
 
+    fn replace<'a>(
+        &'a self,
+        key: &'a ConfigKey,
+        before: Option<&'a str>,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>> {
+        Box::pin(async move {
+            let path = self.path(key);
+            let present = self.session.document(&path).await?;
+            let version = present.version;
+            if content(present, &self.session.settings.address)?.as_deref() != before {
+                return Ok(false);
+            }
+            self.session.put_document(&path, text, Some(version)).await
+        })
+    }
+
+    fn report_rejection(&self, rejection: &Arc<RejectedText>) {
+        let mut rejections = self.rejections.lock();
+        rejections.retain(|other| other.strong_count() > 0);
+        rejections.push(Arc::downgrade(rejection));
+    }
+
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async { self.session.remove_document(&self.path(key)).await })
     }
@@ -67,7 +116,13 @@ impl ConfigBackend for OranaConfigBackend {
         Box::pin(async {
             let (sender, receiver) = ConfigReceiver::channel();
             let address = Arc::clone(&self.session.settings.address);
-            let listener = DocumentListener { sender, address };
+            let listener = DocumentListener {
+                sender,
+                address,
+                key: key.clone(),
+                latest: None,
+                rejections: Arc::clone(&self.rejections),
+            };
             self.session
                 .listen(format!("document:{}", self.path(key)), Box::new(listener))
                 .await?;
@@ -88,12 +143,25 @@ struct DocumentListener {
     sender: ConfigSender,
     /// The address of the server, for error messages.
     address: Arc<str>,
+    key: ConfigKey,
+    latest: ConfigContent,
+    rejections: Rejections,
 }
 
 impl TopicListener for DocumentListener {
     fn receive(&mut self, data: &[u8]) -> Result<(), serde_json::Error> {
-        self.sender.send(content(serde_json::from_slice(data)?, &self.address));
+        let update = content(serde_json::from_slice(data)?, &self.address);
+        self.latest = update.clone().ok().flatten();
+        self.sender.send(update);
         Ok(())
+    }
+
+    fn rejection(&self) -> Option<String> {
+        let latest = self.latest.as_ref()?;
+        let rejections = self.rejections.lock();
+        let mut current = rejections.iter().filter_map(Weak::upgrade);
+        let rejection = current.find(|one| one.key == self.key && one.text == *latest)?;
+        Some(rejection.reason.clone())
     }
 
     fn is_closed(&self) -> bool {

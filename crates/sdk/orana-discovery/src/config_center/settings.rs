@@ -21,7 +21,7 @@ pub struct ConfigSettings {
     /// How failed operations are retried: `retry.period`, default 5 s, and `retry.times`, default
     /// unlimited.
     pub retry: RetryPolicy,
-    /// The maximum length of a text in bytes: 1 MiB, the default limit of ZooKeeper.
+    /// The maximum length of a text in bytes: 10 MiB as in Nacos, or else 1 MiB, the default limit of ZooKeeper.
     pub max_length: usize,
     /// The group of the properties that a program loads at startup. `group`, default `dubbo`.
     pub group: String,
@@ -40,7 +40,10 @@ impl ConfigSettings {
             check: url.flag_or("check", true),
             timeout: timeout.unwrap_or(Duration::from_secs(30)),
             retry: parse_retry(url, RetryPolicy::default()).map_err(|error| invalid(error.to_string()))?,
-            max_length: 1 << 20,
+            max_length: match url.protocol() {
+                Some("nacos" | "orana") => 10 << 20,
+                _ => 1 << 20,
+            },
             group: group.unwrap_or(DEFAULT_GROUP).to_owned(),
         })
     }
@@ -59,7 +62,9 @@ pub(super) fn from_registry(registry: &ServiceUrl) -> ServiceUrl {
         url = url.protocol(product);
     }
     if let Some(group) = registry.parameter("group").filter(|group| !group.is_empty()) {
-        url = url.set_if_absent("namespace", group);
+        // Orana has real namespaces. Its root node is what Dubbo calls the namespace of a ZooKeeper config center.
+        let is_orana = product.or(registry.protocol()) == Some("orana");
+        url = url.set_if_absent(if is_orana { "root" } else { "namespace" }, group);
     }
     url.remove("registry").build()
 }

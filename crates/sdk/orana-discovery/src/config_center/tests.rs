@@ -43,6 +43,15 @@ impl ConfigBackend for Unresponsive {
         Box::pin(std::future::pending())
     }
 
+    fn replace<'a>(
+        &'a self,
+        _: &'a ConfigKey,
+        _: Option<&'a str>,
+        _: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>> {
+        Box::pin(std::future::pending())
+    }
+
     fn remove<'a>(&'a self, _: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(std::future::pending())
     }

@@ -322,6 +322,7 @@ mod tests {
     fn list(instances: &[(u16, &str)]) -> Arc<InstanceList> {
         let instances = instances.iter().map(|(port, revision)| instance(*port, revision));
         Arc::new(InstanceList {
+            data_lost: false,
             instances: instances.collect(),
             skipped: SkippedEntries::default(),
         })

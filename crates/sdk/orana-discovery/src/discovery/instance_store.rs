@@ -1,6 +1,7 @@
 //! Where applications list their instances: the part of application-level discovery that needs a session.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::stream::{self, BoxStream, StreamExt};
 use orana_core::BoxFuture;
@@ -27,6 +28,8 @@ pub struct InstanceList {
     pub instances: Vec<Arc<ServiceInstance>>,
     /// Entries that are not instances of a Dubbo application.
     pub skipped: SkippedEntries,
+    /// Whether the registry seems to have lost its data since the previous list, although no connection was lost.
+    pub data_lost: bool,
 }
 
 impl FromIterator<ServiceInstance> for InstanceList {
@@ -35,7 +38,7 @@ impl FromIterator<ServiceInstance> for InstanceList {
         instances.sort_by(|one, other| (&one.host, one.port).cmp(&(&other.host, other.port)));
         InstanceList {
             instances,
-            skipped: SkippedEntries::default(),
+            ..InstanceList::default()
         }
     }
 }
@@ -70,6 +73,11 @@ pub trait InstanceStore: Send + Sync + 'static {
 
     /// Watches the names of all applications.
     fn watch_applications(&self) -> BoxFuture<'_, Result<NameStream, RegistryError>>;
+
+    /// As [`RegistryBackend::recovery_time`](crate::backend::RegistryBackend::recovery_time).
+    fn recovery_time(&self) -> Option<Duration> {
+        None
+    }
 
     /// The connection status. The channel closes with the store.
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus>;

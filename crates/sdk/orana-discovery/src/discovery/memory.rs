@@ -14,7 +14,6 @@ use super::metadata_report::{MappingRecord, MetadataReport};
 use crate::backend::ConnectionStatus;
 use crate::error::RegistryError;
 use crate::memory_server::{MemoryClient, MemoryContent, MemoryServer, MemoryServers, MemoryState};
-use crate::snapshot::SkippedEntries;
 
 /// A server in memory for instances and metadata, with methods that simulate failures.
 pub type MemoryDiscovery = MemoryServer<DiscoveryRecords>;
@@ -87,7 +86,7 @@ impl DiscoveryRecords {
         let instances = self.instances.get(application).into_iter().flat_map(BTreeMap::values);
         Arc::new(InstanceList {
             instances: instances.map(|(instance, _)| Arc::clone(instance)).collect(),
-            skipped: SkippedEntries::default(),
+            ..InstanceList::default()
         })
     }
 

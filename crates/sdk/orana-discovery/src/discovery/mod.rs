@@ -7,10 +7,10 @@
 //!
 //! - An [`InstanceStore`] lists the instances of applications, for as long as their sessions last.
 //! - A [`MetadataReport`] has the mapping of interfaces to applications, and the documents of providers that
-//!   do not answer themselves.
+//!   do not serve their own metadata.
 //! - The [`ApplicationBackend`] combines both into a [`RegistryBackend`](crate::backend::RegistryBackend). So
 //!   retries, cache, directory and rules work as for other registries.
-//! - [`MetadataService`] answers consumers that ask this process for its services.
+//! - [`MetadataService`] serves consumers that ask this process for its services.
 
 mod application_state;
 mod backend;
@@ -26,6 +26,7 @@ mod metadata_service;
 mod nacos;
 #[cfg(feature = "orana")]
 mod orana;
+mod plain_backend;
 mod plain_services;
 mod product;
 mod provider_index;
@@ -49,7 +50,7 @@ pub use instance_store::{InstanceList, InstanceStore, InstanceStream, NameStream
 pub use memory::{MemoryDiscovery, MemoryDiscoveryClient};
 pub use metadata_report::{MappingRecord, MetadataReport};
 pub use metadata_service::MetadataService;
-pub use plain_services::{InstanceRegistration, PlainServices};
+pub use plain_services::{InstanceRegistration, KnownInstances, PlainServices};
 pub(crate) use product::ENTRY;
 pub use product::{SCHEME, application_registry, check_metadata_report};
 pub use service_instance::ServiceInstance;

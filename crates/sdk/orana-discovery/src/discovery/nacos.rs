@@ -48,7 +48,8 @@ pub(super) struct NacosDiscovery {
     settings: Arc<NacosSettings>,
     format: InstanceFormat,
     naming: SessionHandle<NacosGrpcClient, InstanceWatchRequest>,
-    config: NacosConfigBackend,
+    /// Plain services need no second connection.
+    config: Option<NacosConfigBackend>,
     /// The identifier of the registered instance of each application.
     registered: Mutex<BTreeMap<String, String>>,
 }
@@ -85,7 +86,9 @@ impl NacosDiscovery {
         };
         Ok(NacosDiscovery {
             naming: connection_loop::start(&settings, handler),
-            config: NacosConfigBackend::connect(url)?,
+            config: (format == InstanceFormat::Dubbo)
+                .then(|| NacosConfigBackend::connect(url))
+                .transpose()?,
             registered: Mutex::default(),
             format,
             settings,
@@ -95,6 +98,14 @@ impl NacosDiscovery {
     /// The address, without credentials.
     pub(super) fn address(&self) -> Arc<str> {
         Arc::clone(&self.settings.address)
+    }
+
+    fn config(&self) -> Result<&NacosConfigBackend, RegistryError> {
+        let missing = || {
+            self.settings
+                .invalid_error("plain services have no metadata report".to_owned())
+        };
+        self.config.as_ref().ok_or_else(missing)
     }
 
     fn key(&self, group: &str, key: &str) -> Result<ConfigKey, RegistryError> {
@@ -190,13 +201,13 @@ impl MetadataReport for NacosDiscovery {
     fn put_document<'a>(&'a self, document: &'a MetadataInfo) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
             let key = self.key(&document.revision, &document.app)?;
-            self.config.publish(&key, &document.to_json()).await
+            self.config()?.publish(&key, &document.to_json()).await
         })
     }
 
     fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(async {
-            self.config
+            self.config()?
                 .publish(&self.key("dubbo", &definition.key)?, &definition.json)
                 .await
         })
@@ -208,7 +219,7 @@ impl MetadataReport for NacosDiscovery {
         revision: &'a str,
     ) -> BoxFuture<'a, Result<Option<MetadataInfo>, RegistryError>> {
         Box::pin(async move {
-            let text = self.config.get(&self.key(revision, application)?).await?;
+            let text = self.config()?.get(&self.key(revision, application)?).await?;
             let parse = |text: Arc<str>| {
                 let path = format!("{application}, {revision}");
                 parse_document(&text, &self.settings.address, path)
@@ -219,7 +230,7 @@ impl MetadataReport for NacosDiscovery {
 
     fn mapping<'a>(&'a self, interface: &'a str) -> BoxFuture<'a, Result<MappingRecord, RegistryError>> {
         Box::pin(async {
-            let text = self.config.get(&self.key(MAPPING_GROUP, interface)?).await?;
+            let text = self.config()?.get(&self.key(MAPPING_GROUP, interface)?).await?;
             Ok(MappingRecord { text, version: 0 })
         })
     }
@@ -232,11 +243,11 @@ impl MetadataReport for NacosDiscovery {
     ) -> BoxFuture<'a, Result<bool, RegistryError>> {
         Box::pin(async move {
             let key = self.key(MAPPING_GROUP, interface)?;
-            if !self.config.replace(&key, before.text.as_deref(), text).await? {
+            if !self.config()?.replace(&key, before.text.as_deref(), text).await? {
                 return Ok(false);
             }
             sleep(CONFIRMATION_DELAY).await;
-            let current = self.config.get(&key).await?.unwrap_or_default();
+            let current = self.config()?.get(&key).await?.unwrap_or_default();
             let current = ApplicationNames::parse(&current);
             Ok(ApplicationNames::parse(text).iter().all(|name| current.contains(name)))
         })
@@ -244,7 +255,7 @@ impl MetadataReport for NacosDiscovery {
 
     fn watch_mapping<'a>(&'a self, interface: &'a str) -> BoxFuture<'a, Result<NameStream, RegistryError>> {
         Box::pin(async {
-            let receiver = self.config.watch(&self.key(MAPPING_GROUP, interface)?).await?;
+            let receiver = self.config()?.watch(&self.key(MAPPING_GROUP, interface)?).await?;
             let names = stream::unfold(receiver, |mut receiver| async {
                 loop {
                     // A text that cannot be used now does not change the mapping.
@@ -259,7 +270,11 @@ impl MetadataReport for NacosDiscovery {
     }
 
     fn close(&self) -> BoxFuture<'_, ()> {
-        self.config.close()
+        Box::pin(async {
+            if let Some(config) = &self.config {
+                config.close().await;
+            }
+        })
     }
 }
 

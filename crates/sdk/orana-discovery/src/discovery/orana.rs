@@ -58,7 +58,7 @@ impl OranaDiscovery {
     }
 
     fn path(&self, names: &[&str]) -> String {
-        format!("{}/{}", self.session.settings.root, names.join("/"))
+        format!("{}/{}", self.session.settings.document_root(), names.join("/"))
     }
 
     async fn listen<T: Default + PartialEq + Send + Sync + 'static>(
@@ -160,7 +160,11 @@ impl MetadataReport for OranaDiscovery {
     }
 
     fn put_definition<'a>(&'a self, definition: &'a DefinitionRecord) -> BoxFuture<'a, Result<(), RegistryError>> {
-        let path = self.path(&["metadata", &definition.path]);
+        let path = if self.session.settings.namespace.is_public() {
+            self.path(&["metadata", &definition.path])
+        } else {
+            self.path(&["config", "dubbo", &definition.key])
+        };
         Box::pin(async move { self.session.put_document(&path, &definition.json, None).await.map(drop) })
     }
 

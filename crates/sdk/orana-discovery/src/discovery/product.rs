@@ -97,6 +97,26 @@ const PRODUCTS: &[(&str, ConnectProductFn)] = &[
     }),
 ];
 
+/// The schemes of the registries that have plain services.
+pub(super) fn plain_schemes() -> impl Iterator<Item = &'static str> {
+    let eureka = cfg!(feature = "eureka").then_some("eureka");
+    PRODUCTS.iter().map(|(name, _)| *name).chain(eureka)
+}
+
+pub(super) fn check_plain(url: &ServiceUrl) -> Result<(), RegistryError> {
+    if plain_schemes().any(|scheme| url.protocol() == Some(scheme)) {
+        return Ok(());
+    }
+    Err(no_plain_services(url))
+}
+
+fn no_plain_services(url: &ServiceUrl) -> RegistryError {
+    let scheme = url.protocol().unwrap_or_default();
+    let message =
+        format!("`{scheme}` has no instances of plain services; use `orana`, `zookeeper`, `nacos` or `eureka`");
+    RegistryError::new(RegistryErrorKind::Unsupported, url.address(), message)
+}
+
 /// Connects to the instances of plain services in the registry at `url`.
 pub(super) fn connect_plain(url: &ServiceUrl) -> Result<Arc<dyn InstanceStore>, RegistryError> {
     let scheme = url.protocol().unwrap_or_default();
@@ -104,18 +124,9 @@ pub(super) fn connect_plain(url: &ServiceUrl) -> Result<Arc<dyn InstanceStore>, 
     if scheme == "eureka" {
         return Ok(Arc::new(crate::backend::eureka::EurekaInstances::connect(url)?));
     }
-    match PRODUCTS.iter().find(|(name, _)| *name == scheme) {
-        Some((_, connect)) => Ok(connect(url, InstanceFormat::Plain)?.instances),
-        None => {
-            let message =
-                format!("`{scheme}` has no instances of plain services; use `orana`, `zookeeper`, `nacos` or `eureka`");
-            Err(RegistryError::new(
-                RegistryErrorKind::Unsupported,
-                url.address(),
-                message,
-            ))
-        }
-    }
+    let product = PRODUCTS.iter().find(|(name, _)| *name == scheme);
+    let (_, connect) = product.ok_or_else(|| no_plain_services(url))?;
+    Ok(connect(url, InstanceFormat::Plain)?.instances)
 }
 
 /// The address of application-level discovery in the product of a registry. `None` if the product has none.

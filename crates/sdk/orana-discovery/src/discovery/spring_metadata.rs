@@ -1,6 +1,8 @@
 //! Weight, zone and TLS of a plain instance. Within this crate they are entries of its metadata, under the keys of
 //! Spring Cloud. This file translates them from and to the fields that some registries have for them.
 
+#[cfg(any(feature = "nacos", feature = "orana"))]
+use orana_core::spring_metadata::COPIED_WEIGHT_KEY;
 pub(super) use orana_core::spring_metadata::WEIGHT_KEY;
 use orana_core::spring_metadata::parse_weight;
 #[cfg(feature = "zookeeper")]
@@ -14,10 +16,6 @@ pub(super) const SECURE_KEY: &str = "secure";
 
 /// The weight of an instance that has none, in Nacos and in Spring's load balancer.
 const DEFAULT_WEIGHT: f64 = 1.0;
-
-/// Marks the entry `weight` as a copy of the registry's field. Operators change only the field, also back to 1.
-#[cfg(any(feature = "nacos", feature = "orana"))]
-const COPIED_WEIGHT_KEY: &str = "orana.weight-is-copy";
 
 /// The entry `weight`. Like Spring, this ignores a text that is no weight.
 pub(super) fn weight(record: &InstanceRecord) -> f64 {

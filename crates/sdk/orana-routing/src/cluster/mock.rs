@@ -1,6 +1,5 @@
-//! `mock`: answers calls without a provider, always or only after a failure (`MockClusterInvoker`,
-//! `MockInvoker`). This module parses the setting and decides when it applies; [`MockAnswers`] creates
-//! the reply.
+//! `mock`: responds to calls without a provider, either always or only after a failure (`MockClusterInvoker`,
+//! `MockInvoker`). This module parses the setting and decides when it applies; [`MockAnswers`] creates the reply.
 
 use std::borrow::Cow;
 use std::sync::Arc;

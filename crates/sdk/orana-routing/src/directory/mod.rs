@@ -224,10 +224,14 @@ impl Directory {
         self.has_several_groups
     }
 
-    /// Whether a call should wait for [`Directory::settled`]: all providers are new, and their first connections
-    /// are being opened.
+    /// Whether a call should wait for [`Directory::settled`]: the first list has arrived and is being applied, or all
+    /// providers are new and their first connections are being opened.
     pub(crate) fn is_connecting(&self) -> bool {
-        EndpointListGuard(self.published.load()).is_unconnected() && !*self.is_settled.borrow()
+        let version = self.published.load();
+        if version.state == DirectoryState::Waiting {
+            return self.updates.borrow().providers.is_some();
+        }
+        EndpointListGuard(version).is_unconnected() && !*self.is_settled.borrow()
     }
 
     /// The error for a call that finds a list without any connected provider.

@@ -175,7 +175,7 @@ impl FailureBackoff {
     pub(crate) fn record(&self, succeeded: bool, now: EpochMillis) {
         if succeeded {
             // Successful calls usually write nothing here, so that the cache line stays shared between
-            // processors.
+            // CPUs.
             if self.failures.load(Ordering::Relaxed) != 0 {
                 self.failures.store(0, Ordering::Relaxed);
             }

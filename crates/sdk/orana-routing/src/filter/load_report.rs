@@ -21,7 +21,7 @@ const LOADAVG_PATH: &str = "/proc/loadavg";
 const CACHE_MS: u64 = 1_000;
 
 /// Adds the one-minute load average to the response if the request asks for it, in percent of all
-/// processors. Adds nothing on systems without a load average.
+/// CPUs. Adds nothing on systems without a load average.
 pub(super) struct LoadReportFilter {
     call_context: Arc<dyn CallContext>,
     cpus: f64,
@@ -67,7 +67,7 @@ impl Filter for LoadReportFilter {
     }
 }
 
-/// Converts the one-minute load average to percent of all processors.
+/// Converts the one-minute load average to percent of all CPUs.
 fn load_percent(loads: &str, cpus: f64) -> Option<f64> {
     let load: f64 = loads.split_whitespace().next()?.parse().ok()?;
     load.is_finite().then_some(load * 100.0 / cpus)

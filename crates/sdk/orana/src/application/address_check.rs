@@ -7,8 +7,9 @@ use orana_discovery::config_center::{ConfigBackends, ConfigSettings};
 use orana_discovery::{RegistrySettings, discovery, multiple};
 use orana_routing::configurator::ServiceSide;
 
+use super::parameter_check::{self, Finding};
 use super::registry_error;
-use crate::config::{Configuration, NOT_AVAILABLE, check_parameters};
+use crate::config::{Configuration, NOT_AVAILABLE, UNESCAPED_PASSWORD, check_parameters, has_cut_password};
 use crate::register_mode;
 use crate::setup_error::{SetupError, SetupResult};
 
@@ -35,7 +36,29 @@ pub(super) fn check_registry(address: &ServiceUrl, backends: &RegistryBackends) 
         }
         Ok(())
     };
-    check().map_err(|error| registry_error("registry", error))
+    check().map_err(|error| registry_error("registry", error))?;
+    for url in multiple::expand(address).unwrap_or_default() {
+        check_names(&url, parameter_check::of_registry(&url), "registry")?;
+    }
+    Ok(())
+}
+
+/// `known` has the parameters with an effect, unless only the program knows them.
+fn check_names(url: &ServiceUrl, known: Option<Vec<&str>>, subject: &str) -> SetupResult<()> {
+    for finding in known
+        .map(|known| parameter_check::findings(url, &known))
+        .unwrap_or_default()
+    {
+        match finding {
+            Finding::Error(message) => {
+                return Err(SetupError::invalid(message)
+                    .with_subject(subject)
+                    .with_address(url.address()));
+            }
+            Finding::Warning(message) => tracing::warn!(address = url.address(), "{subject}: {message}"),
+        }
+    }
+    Ok(())
 }
 
 pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
@@ -44,7 +67,8 @@ pub(super) fn check_config_center(url: &ServiceUrl) -> SetupResult<()> {
         ConfigBackends::built_in().check(url)?;
         ConfigSettings::from_url(url).map(drop)
     };
-    check().map_err(|error| registry_error("config center", error))
+    check().map_err(|error| registry_error("config center", error))?;
+    check_names(url, parameter_check::of_config_center(url), "config center")
 }
 
 pub(super) fn check_metadata_report(url: &ServiceUrl) -> SetupResult<()> {
@@ -55,8 +79,12 @@ pub(super) fn check_metadata_report(url: &ServiceUrl) -> SetupResult<()> {
 /// Parses the address of `subject`. No error repeats the text, which can contain a password.
 pub(super) fn parse_address(text: &str, subject: &str) -> SetupResult<ServiceUrl> {
     check_scheme(text, subject)?;
-    ServiceUrl::parse(text)
-        .map_err(|error| SetupError::invalid(format!("invalid address: {error}")).with_subject(subject))
+    let invalid = |why: &str| SetupError::invalid(format!("invalid address: {why}")).with_subject(subject);
+    let url = ServiceUrl::parse(text).map_err(|error| invalid(&error.to_string()))?;
+    if has_cut_password(&url) {
+        return Err(invalid(UNESCAPED_PASSWORD));
+    }
+    Ok(url)
 }
 
 fn check_types(url: &ServiceUrl, subject: &str) -> SetupResult<()> {

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use orana_core::{ServiceUrl, percent};
+use orana_core::{ServiceUrl, mask_credentials, percent};
 
 use super::error::ConfigError;
 use super::origin::Origin;
@@ -56,6 +56,13 @@ pub(super) fn endpoints(id: Option<&str>, settings: &Settings) -> Result<Vec<End
         .collect()
 }
 
+pub(crate) const UNESCAPED_PASSWORD: &str = "the password seems to contain one of `/?#;|&`; write it percent-encoded as `USER:PASSWORD@HOST`, such as `%2F` for `/`";
+
+/// Whether a password has ended the host early. Its beginning would then appear as the host or the port in each log line.
+pub(crate) fn has_cut_password(url: &ServiceUrl) -> bool {
+    url.path().is_some_and(|path| path.contains('@')) || url.parameters().any(|(key, _)| key.contains('@'))
+}
+
 fn url(text: &str, settings: &Settings, address: &Setting) -> Result<ServiceUrl, ConfigError> {
     // Members of a cluster can be listed without a protocol: `a:2181,b:2181`.
     let (first, backup) = match text.split_once(',') {
@@ -63,13 +70,21 @@ fn url(text: &str, settings: &Settings, address: &Setting) -> Result<ServiceUrl,
         _ => (text, None),
     };
     // If a password contains `;` or `|`, the text ends within it, and only the whole value shows that.
-    let may_end_in_password = address.value.contains('@') && !text.contains('@');
-    let given = || redacted(ADDRESS, if may_end_in_password { &address.value } else { text });
+    let given = || redacted(ADDRESS, &address.value);
     let parsed = ServiceUrl::parse(first).map_err(|error| ConfigError::Address {
         given: given(),
         origin: address.origin.clone(),
         why: error.to_string(),
     })?;
+    let may_be_rest_of_password =
+        !text.contains("://") && !address.value.starts_with(text) && mask_credentials(&address.value) != address.value;
+    if has_cut_password(&parsed) || may_be_rest_of_password {
+        return Err(ConfigError::Address {
+            given: given(),
+            origin: address.origin.clone(),
+            why: UNESCAPED_PASSWORD.to_owned(),
+        });
+    }
     if parsed.host().is_none() {
         return Err(ConfigError::Address {
             given: given(),

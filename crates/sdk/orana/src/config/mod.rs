@@ -53,8 +53,7 @@ mod warning;
 mod tests;
 
 pub(crate) use self::configuration::{CodeSettings, Configuration};
-pub(crate) use self::endpoint::EndpointConfig;
-pub(crate) use self::endpoint::NOT_AVAILABLE;
+pub(crate) use self::endpoint::{EndpointConfig, NOT_AVAILABLE, UNESCAPED_PASSWORD, has_cut_password};
 pub use self::error::ConfigError;
 pub use self::layers::Layers;
 pub use self::origin::{ExternalScope, Origin};

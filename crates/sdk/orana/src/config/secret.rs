@@ -18,7 +18,7 @@ pub(super) fn redacted(key: &str, value: &str) -> String {
     if is_secret_name(setting_name(key)) {
         return HIDDEN.to_owned();
     }
-    let can_hold_address = value.contains("://") || value.contains('=');
+    let can_hold_address = key == "address" || value.contains("://") || value.contains('=');
     let value = if can_hold_address {
         mask_credentials(value)
     } else {

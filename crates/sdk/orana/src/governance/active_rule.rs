@@ -1,4 +1,4 @@
-//! The rule that is in force for one document, and the problems of its current text. No I/O.
+//! The active rule of one document, and the problems with the document's current content. Does no I/O.
 
 use std::collections::BTreeMap;
 

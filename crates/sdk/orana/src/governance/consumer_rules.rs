@@ -1,5 +1,5 @@
-//! All rules that are in force for one consumer, and the governance that results from them. Pure state:
-//! receives changes and does no I/O.
+//! All active rules of one consumer, and the governance that results from them. This is pure state: it receives changes
+//! and does no I/O.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -153,7 +153,7 @@ impl ConsumerRules {
     /// Rebuilds the configurator. Returns overrides that have become invalid since the last call.
     fn rebuild_configurator(&mut self) -> Vec<String> {
         let notes = self.overrides.rebuild(|configurators| {
-            // Rules of operators override those of the program.
+            // Operators' rules override the application's own.
             configurators.add_layer(&self.program.overrides);
             configurators.add_layer(&self.override_urls.overrides);
         });

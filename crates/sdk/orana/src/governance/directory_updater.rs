@@ -109,7 +109,7 @@ impl DirectoryUpdater {
     /// Publishes the merged provider list. Returns `false` if the directory no longer exists.
     async fn update_directory(&mut self) -> bool {
         let providers = self.registries.providers(self.rules.migration(), &self.service);
-        // A registry that has never answered does not keep the providers that the others have removed.
+        // A registry that has never responded must not keep providers that the others have removed.
         let providers = providers.or_else(|| self.published.as_ref().map(|_| Arc::default()));
         if let Some(providers) = &providers {
             self.watch_provider_documents(providers).await;

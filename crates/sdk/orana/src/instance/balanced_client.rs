@@ -13,8 +13,7 @@ use orana_core::BoxFuture;
 use parking_lot::Mutex;
 use tower::{BoxError, Service, ServiceExt};
 
-use super::{InstanceWatch, ServiceInstance};
-use crate::Error;
+use super::{InstanceWatch, NoInstanceError, ServiceInstance};
 
 /// A client for all instances of a service. [`InstanceWatch::balance`] and [`InstanceWatch::balance_with`] create
 /// it. Cheap to clone; the clones share their connections.
@@ -24,7 +23,7 @@ use crate::Error;
 /// [gRPC port](ServiceInstance::grpc_url).
 ///
 /// The service is always ready: a request waits for the client of its own instance. Without an instance, it fails
-/// at once with the [`Error`] of `choose`. A failed request is not sent again.
+/// at once with a [`NoInstanceError`]. A failed request is not sent again.
 pub struct BalancedClient<S> {
     instances: InstanceWatch,
     clients: Arc<Mutex<ClientPool<S>>>,
@@ -85,7 +84,7 @@ impl<S: Clone> BalancedClient<S> {
         let list = self.instances.current();
         pool.follow(&list);
         let chosen = self.instances.choose_from(&list);
-        let instance = chosen.map_err(|error| if is_grpc { unavailable(error) } else { error })?;
+        let instance = chosen.map_err(|error| if is_grpc { unavailable(error) } else { error.into() })?;
         let key = ClientKey::of(instance);
         let origin = if is_grpc { &key.grpc_url } else { &key.url };
         *request.uri_mut() = with_origin(request.uri(), origin).map_err(|error| {
@@ -173,30 +172,24 @@ fn with_origin(uri: &Uri, origin: &str) -> Result<Uri, http::Error> {
     Ok(Uri::from_parts(parts)?)
 }
 
-/// tonic looks for a status among the sources of an error, and reports `Unknown` without one.
-fn unavailable(error: Error) -> Error {
+/// tonic reports `Unknown` for an error that is not a status.
+fn unavailable(error: NoInstanceError) -> BoxError {
     #[cfg(feature = "tonic")]
-    let error = error.clone().with_source(tonic::Status::unavailable(error.to_string()));
-    error
+    let error = tonic::Status::unavailable(error.to_string());
+    error.into()
 }
 
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    use tokio::sync::watch;
-
     use super::*;
-
-    fn list_of(instance: ServiceInstance) -> Arc<[ServiceInstance]> {
-        Arc::new([instance])
-    }
 
     #[test]
     fn a_request_gets_the_origin_for_its_protocol() {
         let instance = ServiceInstance::new("shop", "::1", 443).with_secure(true);
-        let (_lists, receiver) = watch::channel(list_of(instance.with_grpc_port(9090)));
-        let client = InstanceWatch::new("shop", receiver).balance(());
+        let (_lists, instances) = InstanceWatch::of_list(vec![instance.with_grpc_port(9090)]);
+        let client = instances.balance(());
         for (uri, content_type, expected) in [
             ("/a?b=c", "text/plain", "https://[::1]:443/a?b=c"),
             ("http://shop", "text/plain", "https://[::1]:443/"),
@@ -211,17 +204,18 @@ mod tests {
     #[test]
     fn a_client_outlasts_a_change_of_weight_and_ends_with_its_instance() {
         let first = ServiceInstance::new("shop", "h", 1);
-        let (lists, receiver) = watch::channel(list_of(first.clone()));
+        let (lists, instances) = InstanceWatch::of_list(vec![first.clone()]);
+        let list_only = |instance| lists.send_modify(|list| list.instances = Arc::new([instance]));
         let connects = AtomicUsize::new(0);
         let connect =
             move |_: &ServiceInstance| Ok::<_, Infallible>(Arc::new(connects.fetch_add(1, Ordering::Relaxed)));
-        let client = InstanceWatch::new("shop", receiver).balance_with(connect);
+        let client = instances.balance_with(connect);
         let route = || client.route(&mut Request::new(())).unwrap();
 
         let of_first = route();
-        lists.send_replace(list_of(first.with_weight(2.0)));
+        list_only(first.with_weight(2.0));
         assert_eq!(*route(), 0);
-        lists.send_replace(list_of(ServiceInstance::new("shop", "h", 2)));
+        list_only(ServiceInstance::new("shop", "h", 2));
         assert_eq!((*route(), Arc::strong_count(&of_first)), (1, 1));
     }
 }

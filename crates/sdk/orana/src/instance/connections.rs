@@ -6,6 +6,7 @@ use std::any::Any;
 use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::num::NonZeroUsize;
+use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -13,6 +14,7 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::serve::Listener;
+use futures_util::FutureExt;
 use http::Request;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
@@ -21,10 +23,12 @@ use hyper_util::server::conn::auto::Builder;
 use orana_core::LogThrottle;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt;
+
+use super::connection_shares::{ConnectionId, ConnectionShares};
 
 /// How long a connection may take for the head of its first request, and with HTTP/1 also for each later one. Tomcat
 /// allows the same time, so the pools of Spring's clients are used to it.
@@ -35,12 +39,13 @@ const PING_INTERVAL: Duration = Duration::from_secs(60);
 /// The open connections of a server. Dropping the set closes them at once.
 #[derive(Default)]
 pub(super) struct ConnectionSet {
-    tasks: JoinSet<()>,
+    tasks: JoinSet<ConnectionId>,
+    open: ConnectionShares<AbortHandle>,
     closing: CancellationToken,
 }
 
 impl ConnectionSet {
-    /// Accepts connections while fewer than `limit` are open. Dropping the future closes the port.
+    /// Accepts connections, and keeps at most `limit` open. Dropping the future closes the port.
     pub(super) async fn accept(
         &mut self,
         mut listener: impl Listener<Addr = SocketAddr>,
@@ -49,19 +54,27 @@ impl ConnectionSet {
     ) -> Infallible {
         let mut warnings = LogThrottle::<()>::default();
         loop {
-            while self.tasks.try_join_next().is_some() {}
-            if self.tasks.len() >= limit.get() {
+            let (stream, peer) = listener.accept().await;
+            while let Some(ended) = self.tasks.try_join_next() {
+                // An aborted connection has been removed already.
+                ended.ok().and_then(|id| self.open.remove(id));
+            }
+            if self.open.len() >= limit.get() {
                 if warnings.admit((), Instant::now()).is_some() {
                     tracing::warn!(
                         limit,
-                        "new connections wait until one closes; raise `max_connections` to serve more"
+                        "closing connections of the caller with the most; raise `max_connections` to serve more"
                     );
                 }
-                self.tasks.join_next().await;
+                match self.open.make_room_for(peer.ip()) {
+                    Some(evicted) => evicted.abort(),
+                    None => continue,
+                }
             }
-            let (stream, peer) = listener.accept().await;
-            self.tasks
-                .spawn(serve(stream, peer, router.clone(), self.closing.clone()));
+            // A connection whose handler panics must give its place back, too.
+            let served = AssertUnwindSafe(serve(stream, peer, router.clone(), self.closing.clone())).catch_unwind();
+            self.open
+                .insert(peer.ip(), |id| self.tasks.spawn(served.map(move |_| id)));
         }
     }
 
@@ -146,14 +159,14 @@ mod tests {
     const SLOW_HANDLER: Duration = Duration::from_secs(300);
 
     /// Connections in memory, so that time can be simulated.
-    struct MemoryListener(mpsc::Receiver<DuplexStream>);
+    struct MemoryListener(mpsc::Receiver<(DuplexStream, SocketAddr)>);
 
     impl Listener for MemoryListener {
         type Io = DuplexStream;
         type Addr = SocketAddr;
 
         async fn accept(&mut self) -> (DuplexStream, SocketAddr) {
-            (self.0.recv().await.unwrap(), ADDRESS)
+            self.0.recv().await.unwrap()
         }
 
         fn local_addr(&self) -> std::io::Result<SocketAddr> {
@@ -161,7 +174,7 @@ mod tests {
         }
     }
 
-    fn start_server(limit: usize) -> mpsc::Sender<DuplexStream> {
+    fn start_server(limit: usize) -> mpsc::Sender<(DuplexStream, SocketAddr)> {
         let (port, backlog) = mpsc::channel(8);
         let router = Router::new()
             .route("/", get(|| async {}))
@@ -175,10 +188,14 @@ mod tests {
         port
     }
 
-    async fn send(port: &mpsc::Sender<DuplexStream>, bytes: &str) -> DuplexStream {
+    async fn send(port: &mpsc::Sender<(DuplexStream, SocketAddr)>, bytes: &str) -> DuplexStream {
+        send_from(ADDRESS, port, bytes).await
+    }
+
+    async fn send_from(peer: SocketAddr, port: &mpsc::Sender<(DuplexStream, SocketAddr)>, bytes: &str) -> DuplexStream {
         let (mut client, server) = duplex(4096);
-        port.send(server).await.unwrap();
         client.write_all(bytes.as_bytes()).await.unwrap();
+        port.send((server, peer)).await.unwrap();
         client
     }
 
@@ -214,13 +231,20 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_connection_above_the_limit_is_served_when_another_one_ends() {
-        let port = start_server(1);
-        let first = send(&port, "").await;
-        let mut second = send(&port, "GET / HTTP/1.0\r\n\r\n").await;
-        assert!(timeout(HEAD_TIMEOUT / 2, second.read_u8()).await.is_err());
-        drop(first);
-        let response = read_until_closed(second).await;
-        assert!(response.starts_with("HTTP/1.0 200"), "{response}");
+    async fn a_caller_that_holds_all_connections_does_not_block_a_health_probe() {
+        const REQUEST: &str = "GET / HTTP/1.0\r\n\r\n";
+        let port = start_server(2);
+        let oldest = send(&port, "GET /slow HTTP/1.0\r\n\r\n").await;
+        let _idle = send(&port, "").await;
+        assert_eq!(read_until_closed(send(&port, REQUEST).await).await, "");
+
+        let probe = send_from(([10, 0, 0, 9], 1).into(), &port, REQUEST).await;
+        assert!(read_until_closed(probe).await.starts_with("HTTP/1.0 200"));
+        assert_eq!(read_until_closed(oldest).await, "");
+        assert!(
+            read_until_closed(send(&port, REQUEST).await)
+                .await
+                .starts_with("HTTP/1.0 200")
+        );
     }
 }

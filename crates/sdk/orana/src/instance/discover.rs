@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::stream::{self, BoxStream, Stream, StreamExt, TryStreamExt};
+use orana_discovery::discovery::KnownInstances;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tower::discover::Change;
@@ -58,7 +59,7 @@ impl InstanceWatch {
     }
 }
 
-fn changes_of(mut lists: watch::Receiver<Arc<[ServiceInstance]>>) -> BoxStream<'static, InstanceChange> {
+fn changes_of(mut lists: watch::Receiver<KnownInstances>) -> BoxStream<'static, InstanceChange> {
     lists.mark_changed();
     let nothing: Arc<[ServiceInstance]> = Arc::new([]);
     let batches = stream::unfold((lists, nothing), |(mut lists, known)| async move {

@@ -14,7 +14,7 @@ type HealthResponse = (StatusCode, [(HeaderName, &'static str); 1], &'static str
 
 const JSON: [(HeaderName, &str); 1] = [(CONTENT_TYPE, "application/json")];
 
-/// Whether the instance is registered, and wants calls. All clones share the value.
+/// Whether the instance wants calls. All clones share the value.
 #[derive(Clone, Default)]
 pub(super) struct HealthState(Arc<AtomicBool>);
 

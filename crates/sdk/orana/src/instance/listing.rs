@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use futures_util::stream::{BoxStream, StreamExt};
+use orana_core::ServiceUrl;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -12,11 +13,10 @@ use super::{InstanceRegistration, ServiceInstance};
 use crate::Application;
 use crate::setup_error::SetupResult;
 
-const RETRY_DELAY: Duration = Duration::from_secs(2);
-
 /// The entry of one server in the registries of its application.
 pub(super) struct InstanceListing {
     pub(super) application: Application,
+    pub(super) registries: Vec<ServiceUrl>,
     pub(super) instance: ServiceInstance,
     pub(super) health: HealthState,
     /// How long callers may still use an instance that has left the registry.
@@ -29,26 +29,19 @@ impl InstanceListing {
     /// A stop does not interrupt a registration, which the registry may have applied already.
     ///
     /// # Errors
-    /// The first registration has failed. Later ones are repeated.
-    pub(super) async fn run(self, readiness: BoxStream<'static, bool>, stop: CancellationToken) -> SetupResult<()> {
+    /// The first registration has failed in a registry without `check=false`.
+    pub(super) async fn run(mut self, readiness: BoxStream<'static, bool>, stop: CancellationToken) -> SetupResult<()> {
         let mut readiness = readiness.fuse();
-        let mut is_ready = false;
         let mut registration = None;
         let mut left_at = None;
         loop {
-            let has_failed = is_ready && registration.is_none();
-            tokio::select! {
+            let is_ready = tokio::select! {
                 biased;
                 () = stop.cancelled() => break,
-                Some(latest) = readiness.next() => is_ready = latest,
-                () = sleep(RETRY_DELAY), if has_failed => {}
-            }
+                Some(latest) = readiness.next() => latest,
+            };
             if is_ready && registration.is_none() {
-                match self.register().await {
-                    Ok(new) => registration = Some(new),
-                    Err(error) if left_at.is_none() => return Err(error),
-                    Err(error) => tracing::warn!(%error, "cannot register the instance again; retrying"),
-                }
+                registration = Some(self.register().await?);
             } else if !is_ready && let Some(registration) = registration.take() {
                 left_at = Some(self.unregister(registration).await);
             }
@@ -64,13 +57,20 @@ impl InstanceListing {
         Ok(())
     }
 
-    async fn register(&self) -> SetupResult<InstanceRegistration> {
-        let registration = self.application.register_instance(&self.instance).await?;
+    async fn register(&mut self) -> SetupResult<InstanceRegistration> {
+        let registered = self
+            .application
+            .register_instance_in(self.registries.clone(), &self.instance);
+        let registration = registered.await?;
+        // Once the server has started, its readiness must not depend on the registry.
+        for url in &mut self.registries {
+            *url = url.edit().set("check", false).build();
+        }
         self.health.set_ready(true);
         tracing::info!(
             service = self.instance.service(),
             url = self.instance.url(),
-            "instance registered"
+            "instance is ready"
         );
         Ok(registration)
     }

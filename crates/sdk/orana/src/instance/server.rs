@@ -45,7 +45,8 @@ const DEFAULT_MAX_CONNECTIONS: usize = 8192;
 /// 4. It closes its port, and finishes the running requests within the [stop limit](Self::stop_limit).
 ///
 /// Awaiting it fails if the application has no registry, if other hosts can reach no address of the server, or if
-/// the first registration fails. Dropping the future stops the server at once.
+/// the first registration fails. With `check=false` in the address of the registry, it starts anyway and registers
+/// later. Dropping the future stops the server at once.
 #[must_use = "the server runs only when it is awaited"]
 pub struct InstanceServer<L = TcpListener> {
     application: Application,
@@ -165,7 +166,7 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
     ///
     /// | `GET` | 200 `{"status":"UP"}` | 503 `{"status":"OUT_OF_SERVICE"}` |
     /// |---|---|---|
-    /// | `/actuator/health`, `/actuator/health/readiness` | while it is registered | before and after |
+    /// | `/actuator/health`, `/actuator/health/readiness` | while it is ready, even if the registry is down | before and after |
     /// | `/actuator/health/liveness` | always | never |
     pub fn health_routes(mut self, has_routes: bool) -> InstanceServer<L> {
         self.has_health_routes = has_routes;
@@ -192,8 +193,8 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
         self
     }
 
-    /// How many connections may be open. Further ones wait in the backlog of the port, with a warning in the log.
-    /// The default is 8192. With 0, awaiting the server fails.
+    /// How many connections may be open. At the limit, the caller with the most connections loses its oldest one to
+    /// another caller, and its own new ones are closed. The default is 8192. With 0, awaiting the server fails.
     pub fn max_connections(mut self, limit: usize) -> InstanceServer<L> {
         self.max_connections = limit;
         self
@@ -220,6 +221,7 @@ impl<L: Listener<Addr = SocketAddr>> InstanceServer<L> {
             instance: at_address(&self.template, &host, port),
             health,
             drain_time: self.drain_time.unwrap_or_else(|| default_drain_time(&registries)),
+            registries,
         };
 
         let mut connections = ConnectionSet::default();

@@ -4,10 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use orana_discovery::discovery::KnownInstances;
 use tokio::sync::watch;
 
-use super::ServiceInstance;
-use crate::{Error, ErrorCode, Result};
+use super::{NoInstanceError, NoInstanceReason, ServiceInstance, ServiceLocation};
 
 /// 2^64 divided by the golden ratio. Steps of this length spread evenly over a circle, so each instance gets its
 /// share also of a few calls. That needs no lock, and no state that a new list would make invalid.
@@ -20,8 +20,8 @@ const GOLDEN_STEP: u64 = 0x9E37_79B9_7F4A_7C15;
 /// clone begins with all current instances. An instance with the weight 0 counts as removed.
 #[derive(Clone)]
 pub struct InstanceWatch {
-    service: Arc<str>,
-    pub(super) lists: watch::Receiver<Arc<[ServiceInstance]>>,
+    service: Arc<ServiceLocation>,
+    pub(super) lists: watch::Receiver<KnownInstances>,
     /// The place of the next choice on the circle.
     position: Arc<AtomicU64>,
     #[cfg(feature = "tower")]
@@ -29,7 +29,7 @@ pub struct InstanceWatch {
 }
 
 impl InstanceWatch {
-    pub(crate) fn new(service: &str, lists: watch::Receiver<Arc<[ServiceInstance]>>) -> InstanceWatch {
+    pub(crate) fn new(service: ServiceLocation, lists: watch::Receiver<KnownInstances>) -> InstanceWatch {
         InstanceWatch {
             service: service.into(),
             lists,
@@ -42,7 +42,7 @@ impl InstanceWatch {
 
     /// The healthy instances, ordered by address. Depending on the registry, those with weight 0 are among them.
     pub fn current(&self) -> Arc<[ServiceInstance]> {
-        self.lists.borrow().clone()
+        Arc::clone(&self.lists.borrow().instances)
     }
 
     /// Waits for a list that this method has not returned yet. A slow reader gets only the newest one.
@@ -66,34 +66,65 @@ impl InstanceWatch {
     /// ```
     ///
     /// # Errors
-    /// [`Forbidden`](ErrorCode::Forbidden) if the registry lists no instance, and
-    /// [`NoInvokerAfterFilter`](ErrorCode::NoInvokerAfterFilter) if all have the weight 0.
-    pub fn choose(&self) -> Result<ServiceInstance> {
+    /// There is no instance, or all have the weight 0.
+    pub fn choose(&self) -> Result<ServiceInstance, NoInstanceError> {
         self.choose_from(&self.current()).cloned()
     }
 
-    pub(super) fn choose_from<'a>(&self, instances: &'a [ServiceInstance]) -> Result<&'a ServiceInstance> {
+    #[cfg(feature = "reqwest")]
+    pub(super) fn choose_except(&self, tried: &[ServiceInstance]) -> Option<ServiceInstance> {
+        let mut others = self.current().to_vec();
+        others.retain(|other| tried.iter().all(|one| one.address() != other.address()));
+        // A retry must not move the position, or the failing instance would get more than its share of first attempts.
+        instance_at(&others, fastrand::f64()).cloned()
+    }
+
+    pub(super) fn choose_from<'a>(
+        &self,
+        instances: &'a [ServiceInstance],
+    ) -> Result<&'a ServiceInstance, NoInstanceError> {
         let position = self.position.fetch_add(GOLDEN_STEP, Ordering::Relaxed);
         let fraction = position as f64 / u64::MAX as f64;
-        instance_at(instances, fraction).ok_or_else(|| no_instance(instances.len()).with_subject(&self.service))
+        instance_at(instances, fraction).ok_or_else(|| NoInstanceError {
+            service: Arc::clone(&self.service),
+            reason: match instances {
+                [] if self.lists.borrow().is_known => NoInstanceReason::NotListed,
+                [] => NoInstanceReason::NoAnswer,
+                _ => NoInstanceReason::ZeroWeight,
+            },
+        })
+    }
+
+    /// A watch of the service `shop`, and the sender of its lists.
+    #[cfg(test)]
+    pub(super) fn of_list(instances: Vec<ServiceInstance>) -> (watch::Sender<KnownInstances>, InstanceWatch) {
+        let (sender, lists) = watch::channel(KnownInstances {
+            instances: instances.into(),
+            is_known: true,
+        });
+        let registry = orana_core::ServiceUrl::parse("memory://test").unwrap();
+        (
+            sender,
+            InstanceWatch::new(ServiceLocation::new("shop", &registry), lists),
+        )
     }
 }
 
 impl fmt::Debug for InstanceWatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("InstanceWatch")
-            .field("service", &self.service)
+            .field("service", &self.service.name)
             .field("instances", &self.current())
             .finish()
     }
 }
 
-pub(super) async fn next_list(lists: &mut watch::Receiver<Arc<[ServiceInstance]>>) -> Arc<[ServiceInstance]> {
+pub(super) async fn next_list(lists: &mut watch::Receiver<KnownInstances>) -> Arc<[ServiceInstance]> {
     if lists.changed().await.is_err() {
         // The runtime of the watch has stopped, so the list never changes again.
         std::future::pending::<()>().await;
     }
-    lists.borrow_and_update().clone()
+    Arc::clone(&lists.borrow_and_update().instances)
 }
 
 /// The instance at `fraction`, from 0 to 1, of a line on which each one is as long as its weight.
@@ -111,16 +142,6 @@ fn instance_at(instances: &[ServiceInstance], fraction: f64) -> Option<&ServiceI
     chosen
 }
 
-fn no_instance(listed: usize) -> Error {
-    if listed == 0 {
-        let message = "the registry lists no healthy instance; check that the service runs, and that it registers \
-                       under this name, group and namespace";
-        return Error::new(ErrorCode::Forbidden, message);
-    }
-    let message = format!("each of the {listed} instances has the weight 0; raise the weight of one");
-    Error::new(ErrorCode::NoInvokerAfterFilter, message)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -131,7 +152,7 @@ mod tests {
     }
 
     fn watch_of(weights: &[f64]) -> InstanceWatch {
-        InstanceWatch::new("shop", watch::channel(with_weights(weights).into()).1)
+        InstanceWatch::of_list(with_weights(weights)).1
     }
 
     #[test]
@@ -158,10 +179,10 @@ mod tests {
     fn no_instance_and_no_weight_are_different_errors() {
         let missing = watch_of(&[]).choose().unwrap_err();
         assert_eq!(
-            (missing.code(), missing.subject()),
-            (ErrorCode::Forbidden, Some("shop"))
+            (missing.reason(), missing.service()),
+            (NoInstanceReason::NotListed, "shop")
         );
         let weightless = watch_of(&[0.0]).choose().unwrap_err();
-        assert_eq!(weightless.code(), ErrorCode::NoInvokerAfterFilter);
+        assert_eq!(weightless.reason(), NoInstanceReason::ZeroWeight);
     }
 }

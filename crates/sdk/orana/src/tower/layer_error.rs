@@ -7,6 +7,7 @@ use tower::BoxError;
 use tower::load_shed::error::Overloaded;
 use tower::timeout::error::Elapsed;
 
+use crate::instance::NoInstanceError;
 use crate::{Error, ErrorCode};
 
 /// A boxed error as the source of another one.
@@ -18,12 +19,17 @@ struct LayerError(BoxError);
 /// | error, or one of its sources | code |
 /// |---|---|
 /// | an [`Error`] | its own; the error itself is returned unchanged |
+/// | a [`NoInstanceError`], only as the error itself | [`Network`](ErrorCode::Network) |
 /// | `Elapsed` of `Timeout` | [`Timeout`](ErrorCode::Timeout) |
 /// | `Overloaded` of `LoadShed` | [`LimitExceeded`](ErrorCode::LimitExceeded) |
 /// | any other | [`Unknown`](ErrorCode::Unknown) |
 pub fn to_error(error: impl Into<BoxError>) -> Error {
     let error = match error.into().downcast::<Error>() {
         Ok(own) => return *own,
+        Err(other) => other,
+    };
+    let error = match error.downcast::<NoInstanceError>() {
+        Ok(no_instance) => return Error::from(*no_instance),
         Err(other) => other,
     };
     let message = format!("a tower layer has ended the call: {error}");

@@ -1,5 +1,6 @@
-//! Keeps a lagging member from moving a config listener back. Nacos clients send only a checksum, which does not say
-//! whether their version is older or newer than this member's, so the member has to catch up before it speaks.
+//! Keeps a lagging member from giving a config listener an older version. Nacos clients send only a checksum, which
+//! does not say whether their version is older or newer than this member's, so the member has to catch up before it
+//! responds.
 
 use std::time::Duration;
 

@@ -39,7 +39,7 @@ pub struct RecordedWrite {
     pub after: Option<Version>,
 }
 
-/// The kept versions of a configuration, the newest one first. No rights are checked.
+/// The kept versions of a configuration, the newest one first. No permissions are checked.
 ///
 /// # Errors
 /// If a version cannot be read.

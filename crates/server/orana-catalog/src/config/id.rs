@@ -3,10 +3,10 @@
 //!
 //! | configuration | node |
 //! |---|---|
-//! | group `mapping` | `/dubbo/mapping/KEY` |
-//! | group `dubbo`, key `INTERFACE:VERSION:GROUP:SIDE:APP` | the service definition in `/dubbo/metadata` |
-//! | any that has a text in this node | `/dubbo/config/GROUP/DATA_ID` |
-//! | Dubbo's metadata document: its `app` is the key, its `revision` the group | `/dubbo/metadata/KEY/GROUP` |
+//! | group `mapping` | `/dubbo/mapping/DATA_ID` |
+//! | group `dubbo`, data ID `INTERFACE:VERSION:GROUP:SIDE:APP` | the service definition in `/dubbo/metadata` |
+//! | any that has content in this node | `/dubbo/config/GROUP/DATA_ID` |
+//! | Dubbo's metadata document: its `app` is the data ID, its `revision` the group | `/dubbo/metadata/DATA_ID/GROUP` |
 //! | any other | `/dubbo/config/GROUP/DATA_ID` |
 //!
 //! Dubbo writes `$` as `___` in Nacos, so both spellings name one configuration. What cannot be a node, and all
@@ -21,7 +21,7 @@ use orana_core::NamespaceId;
 use orana_core::audit::ConfigName;
 use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{Area, State, path};
+use orana_state::{Area, State, Zxid, path};
 use serde::{Deserialize, Serialize};
 
 use crate::CatalogError;
@@ -138,7 +138,7 @@ impl ConfigId {
         }
     }
 
-    /// The path that the patterns of accounts use, in every namespace. In `public`, it is the usual node.
+    /// The path that the scopes of accounts use, in every namespace. In `public`, it is the usual node.
     pub fn path(&self) -> String {
         self.generated_path()
             .unwrap_or_else(|| format!("{CONFIG_ROOT}/{}/{}", to_node_name(&self.group), self.dubbo_key()))
@@ -187,12 +187,24 @@ impl ConfigId {
     }
 
     /// Dubbo's revisions are hashes.
-    pub(crate) fn may_be_metadata_document(&self) -> bool {
+    pub fn may_be_metadata_document(&self) -> bool {
         self.group.bytes().all(|byte| byte.is_ascii_hexdigit())
     }
 
     pub(crate) fn record_names(&self) -> [&str; 3] {
         [&self.namespace, &self.group, &self.data_id]
+    }
+
+    /// The command that has last written its record; `None` if it is a node or does not exist.
+    pub fn record_changed(&self, state: &State) -> Option<Zxid> {
+        let record = state.record(Area::Configs, &self.record_names());
+        record.map(|record| record.changed)
+    }
+
+    /// Whether a canary release is stored for it. Nothing is decoded.
+    pub fn has_canary_release(&self, state: &State) -> bool {
+        let mut names = state.record_names(Area::CanaryReleases, &self.record_names());
+        names.next().is_some()
     }
 
     /// The path under which the state keeps its versions, and which the audit log names.

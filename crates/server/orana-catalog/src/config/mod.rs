@@ -23,9 +23,11 @@ mod tests;
 mod times;
 mod watches;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_api::ContentBytes;
+use orana_state::Zxid;
 use serde::{Deserialize, Serialize};
 
 pub use canary_history::{CanaryChange, canary_history};
@@ -67,6 +69,27 @@ pub enum Audience {
     Label(String),
     /// Those with this tag.
     Tag(String),
+    /// The canaries of a staged rollout. It takes the place of the release by address.
+    Stage(StageAudience),
+}
+
+/// The clients that have reached the current stage of a rollout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StageAudience {
+    /// [`Config::changed`] when the rollout started. The release applies only as long as that stays the same, so a write
+    /// through any protocol ends it in the same command.
+    pub base: Zxid,
+    /// IP addresses, as in [`Audience::Addresses`]; `None` for all clients.
+    pub addresses: Option<BTreeSet<String>>,
+}
+
+impl StageAudience {
+    /// Whether the clients at this address get the new version.
+    pub fn includes(&self, address: &str) -> bool {
+        self.addresses
+            .as_ref()
+            .is_none_or(|addresses| addresses.contains(address))
+    }
 }
 
 /// A client, as far as it decides which version it gets.
@@ -87,6 +110,7 @@ impl Audience {
             Audience::Addresses(addresses) => addresses.contains(&client.address),
             Audience::Label(label) => client.labels.contains(label),
             Audience::Tag(tag) => *tag == client.tag,
+            Audience::Stage(stage) => stage.includes(&client.address),
         }
     }
 
@@ -96,6 +120,8 @@ impl Audience {
             Audience::Addresses(_) => 0,
             Audience::Label(_) => 1,
             Audience::Tag(_) => 2,
+            // It replaces only the version for all clients.
+            Audience::Stage(_) => 3,
         }
     }
 }

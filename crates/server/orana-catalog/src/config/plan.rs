@@ -1,5 +1,5 @@
-//! The one path that writes configurations: rights, ACLs, the limit of size, and one command with its
-//! entry in the audit log. It does not look at the syntax of a text.
+//! The only path that writes configs. It checks permissions, ACLs and the size limit, and builds one command together
+//! with its audit log entry. It does not check the syntax of the content.
 
 use std::sync::Arc;
 
@@ -70,8 +70,8 @@ pub struct ConfigPlan {
     needs_audit: bool,
 }
 
-/// Checks the patterns of a caller, and the ACLs of the configuration and its history. An account that
-/// may read or change one of `services` may do the same with the rules of that service.
+/// Checks a caller's scopes, and the ACLs of the configuration and its history. An account that may read or change one
+/// of `services` may do the same with the rules of that service.
 ///
 /// # Errors
 /// [`CatalogError::Denied`]. The rejection is audited.
@@ -115,8 +115,8 @@ fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &C
         .any(|service| is_governed(service) && is_granted(service))
 }
 
-/// Clients of other protocols than ZooKeeper's have the rights of a client without a password. The lists are
-/// those of the node that readers see, wherever a write goes.
+/// Clients of other protocols have the permissions of an unauthenticated ZooKeeper client. The ACLs are those of the
+/// node that readers see, wherever a write goes.
 fn is_permitted_by_acls(state: &State, id: &ConfigId, access: Access) -> bool {
     if id.location() == ConfigLocation::Record {
         return true;
@@ -137,10 +137,16 @@ fn is_permitted_by_acls(state: &State, id: &ConfigId, access: Access) -> bool {
 }
 
 impl ConfigId {
-    /// Whether the patterns of a caller include the configuration. Nothing is audited. `services` is as in
+    /// Whether a caller's scopes include the configuration. Nothing is audited. `services` is as in
     /// [`check_permissions`].
     pub fn is_visible(&self, services: &[Arc<Service>], caller: &Caller) -> bool {
         caller.sees(&self.namespace, &self.path()) || is_rule_of_granted_service(services, caller, self, Access::Read)
+    }
+
+    /// Like [`ConfigId::is_visible`], for a change.
+    pub fn is_writable(&self, services: &[Arc<Service>], caller: &Caller) -> bool {
+        caller.may_write(&self.namespace, &self.path())
+            || is_rule_of_granted_service(services, caller, self, Access::Write)
     }
 
     /// Whether an ACL hides the configuration or one of its versions.
@@ -157,8 +163,8 @@ impl ConfigWrite {
 }
 
 impl ConfigPlan {
-    /// Checks a write and adds it. `services` is as in [`check_permissions`]. The role is the business of the route,
-    /// because a viewer may plan a write for a dry run.
+    /// Checks a write and adds it. `services` is as in [`check_permissions`]. The route checks the role, because a
+    /// viewer may plan a write for a dry run.
     ///
     /// # Errors
     /// If the author may not write the configuration, or the version is too large.
@@ -337,6 +343,8 @@ impl Publication {
             .map(|patch| patch.apply(present.or(config.version())));
         let has_audience = |audience: &Audience| config.canary.iter().any(|canary| canary.audience == *audience);
         let is_same = match (present, &version) {
+            // Publishing the stable content again is how a client rolls back a rollout.
+            (Some(_), Some(_)) if self.audience.is_none() && config.staged().is_some() => false,
             (None, None) => true,
             (Some(present), Some(wanted)) if config.is_generated && self.audience.is_none() => {
                 present.content == wanted.content
@@ -417,7 +425,7 @@ impl Catalog {
         publication: &Publication,
     ) -> Result<Option<ConfigPlan>, CatalogError> {
         let state = self.member.clone_state();
-        // Before the comparison, which would tell about a text that the caller may not read.
+        // This precedes the comparison, which would reveal something about content that the caller may not read.
         check_permissions(&state, &[], caller, id, Access::Write)?;
         let Some(write) = publication.to_write(&Config::read(&state, id)?)? else {
             return Ok(None);
@@ -428,7 +436,7 @@ impl Catalog {
     }
 
     /// Applies a plan as one command with one entry in the audit log, and returns the command. What Dubbo
-    /// applications write by themselves is not audited.
+    /// applications write by themselves gets an entry only if it changes a mapping, which the state decides.
     ///
     /// # Errors
     /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was

@@ -1,4 +1,4 @@
-//! The one reader of configurations.
+//! Reads configs from the state. All readers of configs use this.
 
 use orana_api::ContentBytes;
 use orana_core::Timestamp;
@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
-use super::{Access, AttributePatch, Audience, ConfigClient, ConfigId, Version, check_permissions, select};
+use super::{
+    Access, AttributePatch, Audience, ConfigClient, ConfigId, StageAudience, Version, check_permissions, select,
+};
 use crate::{Catalog, CatalogError, CorruptRecord};
 
 pub(super) const BY_ADDRESS: &str = "beta";
@@ -24,6 +26,8 @@ pub struct Config {
     pub current: Option<StoredVersion>,
     /// The versions for some clients.
     pub canary: Vec<CanaryRelease>,
+    /// The release of a rollout that a direct write has ended. No client gets it, but it is still stored.
+    pub overtaken: Option<CanaryRelease>,
     /// The command that has last written its node or record; 0 if there is none.
     pub changed: Zxid,
     /// Whether an ACL hides it from clients without a ZooKeeper password.
@@ -79,6 +83,9 @@ pub(super) struct VersionRecord {
     /// Of a canary release by label.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) label: String,
+    /// Of the release of a staged rollout.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stage: Option<StageAudience>,
 }
 
 /// A canary release has the layout of a config, in an area of its own.
@@ -107,6 +114,10 @@ impl VersionRecord {
                 Some(Audience::Label(label)) => label.clone(),
                 _ => String::new(),
             },
+            stage: match audience {
+                Some(Audience::Stage(stage)) => Some(stage.clone()),
+                _ => None,
+            },
         }
         .to_bytes()
     }
@@ -116,7 +127,10 @@ impl VersionRecord {
         match name.strip_prefix(TAG_RELEASE_PREFIX) {
             Some(tag) => Audience::Tag(tag.to_owned()),
             None if name == BY_LABEL => Audience::Label(self.label.clone()),
-            None => Audience::Addresses(self.addresses.clone()),
+            None => match &self.stage {
+                Some(stage) => Audience::Stage(stage.clone()),
+                None => Audience::Addresses(self.addresses.clone()),
+            },
         }
     }
 }
@@ -134,7 +148,7 @@ impl Version {
 impl Audience {
     pub(super) fn record_name(&self) -> String {
         match self {
-            Audience::Addresses(_) => BY_ADDRESS.to_owned(),
+            Audience::Addresses(_) | Audience::Stage(_) => BY_ADDRESS.to_owned(),
             Audience::Label(_) => BY_LABEL.to_owned(),
             Audience::Tag(tag) => format!("{TAG_RELEASE_PREFIX}{tag}"),
         }
@@ -142,7 +156,7 @@ impl Audience {
 }
 
 impl Config {
-    /// Reads a configuration, without a check of rights.
+    /// Reads a configuration, without a permission check.
     ///
     /// # Errors
     /// If one of its records cannot be read.
@@ -151,6 +165,7 @@ impl Config {
             id: id.clone(),
             current: None,
             canary: read_canary(state, id)?,
+            overtaken: None,
             changed: Zxid(0),
             is_protected: false,
             is_generated: false,
@@ -179,6 +194,11 @@ impl Config {
                 }
             }
         }
+        let is_overtaken = |release: &mut CanaryRelease| match &release.audience {
+            Audience::Stage(stage) => stage.base != config.changed,
+            _ => false,
+        };
+        config.overtaken = config.canary.extract_if(.., is_overtaken).next();
         if let Some(current) = &config.current {
             for canary in &mut config.canary {
                 canary.stored.version.attributes = canary.named.apply(current.version.attributes.clone());
@@ -235,6 +255,14 @@ impl Config {
     /// The version that a client gets.
     pub fn release_for(&self, client: &ConfigClient) -> Option<Release<'_>> {
         select(self.releases().map(|release| (release.audience, release)), client)
+    }
+
+    /// The release of the staged rollout that is in progress.
+    pub fn staged(&self) -> Option<(&CanaryRelease, &StageAudience)> {
+        self.canary.iter().find_map(|release| match &release.audience {
+            Audience::Stage(stage) => Some((release, stage)),
+            _ => None,
+        })
     }
 
     /// The canary release by address, the one by label, or the one for the same tag.
@@ -294,7 +322,7 @@ impl Catalog {
     /// Reads a configuration for a client of a protocol, which must use [`Config::releases`].
     ///
     /// # Errors
-    /// If it is outside the patterns of the caller, or one of its records cannot be read.
+    /// If it is outside the caller's scopes, or one of its records cannot be read.
     pub fn read_config(&self, caller: &orana_access::Caller, id: &ConfigId) -> Result<Config, CatalogError> {
         caller.check_reading(&id.namespace, &id.path())?;
         Ok(self.member.read(|state| Config::read(state, id))?)

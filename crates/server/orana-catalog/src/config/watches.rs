@@ -1,7 +1,7 @@
-//! Tells clients that a configuration has changed, whichever protocol has changed it.
+//! Notifies clients that a config has changed, whichever protocol changed it.
 //!
 //! ```text
-//!  feed: marks the configuration ─▶ task: reads it ─▶ its listeners, if a text differs
+//!  feed: marks the configuration ─▶ task: reads it ─▶ its listeners, if the content differs
 //! ```
 
 use std::collections::HashMap;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ahash::RandomState;
-use orana_access::Caller;
+use orana_access::{Caller, ProtocolKind};
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, MemberHandle, Reservation};
 use orana_wire::nacos::content_md5;
@@ -77,11 +77,11 @@ impl ListenerSource for ConfigListener {
 #[derive(Default)]
 struct KnownChecksums {
     current: Option<Arc<Checksums>>,
-    /// Those that all listeners know, or have been told of.
+    /// The checksums that all listeners have, or have been notified of.
     reported: Option<Arc<Checksums>>,
 }
 
-/// The interest of one client in a configuration. Dropping it ends it.
+/// One client's subscription to a config. Dropping it unsubscribes the client.
 pub struct ConfigSubscription {
     catalog: Arc<Catalog>,
     config: Arc<WatchedConfig>,
@@ -111,8 +111,7 @@ impl ConfigWatches {
             .for_each(|config| self.make_stale(config));
     }
 
-    /// Adds the clients that no protocol adapter describes. Their requests are open only while they have the present
-    /// text.
+    /// Adds the clients that no protocol adapter describes.
     pub(crate) fn collect_clients(&self, collector: &mut ClientCollector<'_>) {
         let configs = Vec::from_iter(self.table.lock().by_id.values().cloned());
         for config in configs {
@@ -120,7 +119,14 @@ impl ConfigWatches {
             for listener in sources.iter().flat_map(|source| source.listeners(&config.id)) {
                 let mut client = collector.http_client(listener.protocol, listener.address);
                 client.describe(&listener.label);
-                client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), None));
+                let revision = (!listener.is_current).then_some(0);
+                client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), revision));
+                if let Some(reason) = &listener.rejection {
+                    client.add_rejection(reason);
+                }
+                if let Some(reported) = listener.client.filter(|_| listener.protocol == ProtocolKind::Http) {
+                    client.set_reported_host(&reported.address);
+                }
             }
         }
     }
@@ -146,7 +152,7 @@ impl Catalog {
     /// It must not block. Operators see the listeners of `source` for that time.
     ///
     /// # Errors
-    /// If the configuration is outside the patterns of the caller, or the client has reached its share.
+    /// If the configuration is outside the caller's scopes, or the client has reached its share.
     pub fn listen(
         self: &Arc<Self>,
         caller: &Caller,
@@ -167,7 +173,7 @@ impl Catalog {
         let on_change = Box::new(on_change);
         config.watchers.lock().insert(number, Watcher { on_change, source });
         drop(table);
-        // Listeners are told of what differs from this first reading.
+        // Listeners are notified of anything that differs from this first read.
         config.checksums(&self.member);
         Ok(ConfigSubscription {
             catalog: self.clone(),
@@ -294,7 +300,7 @@ impl ConfigSubscription {
 
     /// The client has said that it has the text with this checksum, or has just read it.
     pub fn note_md5(&mut self, md5: &str) {
-        // A longer one is no checksum, and must not be kept.
+        // A longer value is not a checksum, and must not be kept.
         let md5 = if md5.len() <= MD5_DIGITS { md5 } else { "?" };
         md5.clone_into(&mut self.known_md5);
     }

@@ -140,8 +140,8 @@ pub(super) fn decide<'h>(
 ) -> Result<Vec<&'h Holder>, NotOwner> {
     let mut removed: Vec<&Holder> = holders.iter().filter(|holder| requester.owns(holder)).collect();
 
-    // Nacos SDKs send `ephemeral=true` unless told otherwise, so a client without a lease here means the persistent
-    // instance. A client that only repeats the withdrawal of its lease does not.
+    // Nacos SDKs send `ephemeral=true` by default, so a client without a lease here is referring to the persistent
+    // instance. That is not true of a client that is only repeating the deregistration of its own lease.
     let has_default_flag = matches!(requester, Requester::NacosConnection { .. });
     if removed.is_empty() && has_default_flag && earlier != Some(Withdrawn::Lease) {
         removed.extend(holders.iter().filter(|holder| Requester::NacosPersistent.owns(holder)));

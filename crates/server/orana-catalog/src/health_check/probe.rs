@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::reach::AllowedTargets;
 
 /// Time for a connection, and then for an answer.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +69,7 @@ pub(super) async fn run(
     }
 }
 
-async fn connect(
+pub(super) async fn connect(
     target: &Address<'_>,
     reach: &AllowedTargets,
     lookups: &Arc<Semaphore>,
@@ -107,7 +107,7 @@ async fn resolve(target: &Address<'_>, lookups: &Arc<Semaphore>) -> Result<Vec<S
 }
 
 /// `None` if the path is invalid. Invalid headers are left out.
-fn request(target: &Address<'_>, path: &str, headers: &[(String, String)]) -> Option<Request<String>> {
+pub(super) fn request(target: &Address<'_>, path: &str, headers: &[(String, String)]) -> Option<Request<String>> {
     let request = Request::get(format!("/{}", path.trim_start_matches('/')))
         .header(header::HOST, target.to_string())
         .header(header::USER_AGENT, "Orana")
@@ -121,7 +121,7 @@ fn request(target: &Address<'_>, path: &str, headers: &[(String, String)]) -> Op
     Some(request)
 }
 
-async fn status(stream: TcpStream, request: Request<String>) -> Option<StatusCode> {
+pub(super) async fn status(stream: TcpStream, request: Request<String>) -> Option<StatusCode> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
     let mut response = std::pin::pin!(sender.send_request(request));
     let response = tokio::select! {

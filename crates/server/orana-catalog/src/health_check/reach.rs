@@ -20,10 +20,24 @@ impl AllowedTargets {
     pub(super) fn includes(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         match self {
+            _ if is_cloud_metadata(address) => false,
             AllowedTargets::Everywhere => true,
             AllowedTargets::Networks(networks) if networks.is_empty() => is_ordinary(address),
             AllowedTargets::Networks(networks) => networks.iter().any(|network| network.contains(&address)),
         }
+    }
+}
+
+/// These services hand out the credentials of the host, so no setting allows them. Several are in ordinary networks.
+fn is_cloud_metadata(address: IpAddr) -> bool {
+    match address {
+        // AWS, Google Cloud and Azure; ECS and EKS credentials; Tencent Cloud; Alibaba Cloud; Azure's WireServer; Oracle.
+        IpAddr::V4(address) => matches!(
+            address.octets(),
+            [169, 254, 169 | 170 | 0, _] | [100, 100, 100, 200] | [168, 63, 129, 16] | [192, 0, 0, 192]
+        ),
+        // AWS and Google Cloud.
+        IpAddr::V6(address) => matches!(address.segments(), [0xfd00, 0xec2, ..] | [0xfd20, 0xce, ..]),
     }
 }
 
@@ -53,7 +67,7 @@ mod tests {
             ("0.0.0.0", false, false),
             ("::", false, false),
             ("::ffff:0.0.0.0", false, false),
-            ("169.254.169.254", false, false),
+            ("169.254.1.1", false, false),
             ("fe80::1", false, false),
         ] {
             let address = address.parse().unwrap();
@@ -63,6 +77,23 @@ mod tests {
                 "{address}"
             );
             assert!(AllowedTargets::Everywhere.includes(address));
+        }
+    }
+
+    #[test]
+    fn no_setting_allows_a_metadata_service() {
+        let all = AllowedTargets::Networks(["0.0.0.0/0".parse().unwrap(), "::/0".parse().unwrap()].into());
+        for address in [
+            "169.254.169.254",
+            "::ffff:169.254.170.2",
+            "100.100.100.200",
+            "fd00:ec2::254",
+        ] {
+            let address = address.parse().unwrap();
+            assert!(
+                !all.includes(address) && !AllowedTargets::Everywhere.includes(address),
+                "{address}"
+            );
         }
     }
 }

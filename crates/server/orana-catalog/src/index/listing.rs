@@ -1,5 +1,5 @@
-//! The one reader of instances: turns the entries of a directory into instances, whichever protocol has written
-//! them. An entry is parsed once, and keeps sharing its name and data with the state.
+//! Turns the entries of a directory into instances, whichever protocol wrote them. All readers of instances use this.
+//! An entry is parsed once, and keeps sharing its name and data with the state.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -237,8 +237,8 @@ impl<'p> ListingReader<'p> {
                 let mut instance = Instance::new(identity.address, registrations);
                 if has_drains && role == EntryRole::Provider {
                     let protocol = instance.is_remote().then_some(ClientProtocol::Site);
-                    let drain = state.drain_of_entry(&directory.namespace, &instance.address, protocol);
-                    instance.is_drained = drain.is_some();
+                    instance.is_drained =
+                        state.is_drained(&directory.namespace, &directory.path, &instance.address, protocol);
                 }
                 if !settings.is_empty() {
                     instance.setting = settings.get(&instance.key()).cloned();

@@ -1,6 +1,6 @@
-//! The one index: a [`Listing`] for each directory of a service, and for each directory that a client follows.
-//! A change only makes its listing stale. The next reader, or the background task, reads it again, so each
-//! directory is read once for each change, however many clients ask for it.
+//! The catalog's index: a [`Listing`] for each service directory, and for each directory that a client subscribes to. A
+//! change only marks its listing as stale. The next reader, or the background task, rereads it, so each directory is
+//! read once per change, however many clients ask for it.
 
 mod list_cache;
 mod listing;
@@ -70,11 +70,11 @@ struct IndexEntry {
     /// Whether a subscriber has made the entry, and no instance has come since.
     is_only_watched: AtomicBool,
     listing: Mutex<Option<Arc<Listing>>>,
-    /// Exists once a client has followed the directory.
+    /// Exists once a client has subscribed to the directory.
     changes: std::sync::OnceLock<watch::Sender<()>>,
 }
 
-/// Follows one directory.
+/// A subscription to one directory.
 pub struct ListingSubscription {
     catalog: Arc<Catalog>,
     entry: Arc<IndexEntry>,
@@ -86,16 +86,16 @@ impl Catalog {
     /// The present instances in a directory.
     ///
     /// # Errors
-    /// If the directory is outside the patterns of the caller.
+    /// If the directory is outside the caller's scopes.
     pub fn listing(&self, caller: &Caller, directory: &ServiceDirectory) -> Result<Arc<Listing>, CatalogError> {
         caller.check_reading(&directory.namespace, &directory.path)?;
         Ok(self.index.listing(directory))
     }
 
-    /// Follows the instances in a directory.
+    /// Subscribes to the instances in a directory.
     ///
     /// # Errors
-    /// If the directory is outside the patterns of the caller, or the client has reached its share.
+    /// If the directory is outside the caller's scopes, or the client has reached its share.
     pub fn subscribe(
         self: &Arc<Self>,
         caller: &Caller,
@@ -143,8 +143,8 @@ impl Catalog {
         paths.map(|path| ServiceDirectory::public(path)).collect()
     }
 
-    /// The listings of all applications in the namespace `public` without a group. The caller of this function
-    /// checks the patterns of its clients. Blocks.
+    /// The listings of all applications in the namespace `public` without a group. The caller of this function checks
+    /// the scopes of its clients. Blocks.
     pub fn application_listings(&self) -> Vec<Arc<Listing>> {
         self.index.listings(is_public_application)
     }
@@ -268,7 +268,7 @@ impl DirectoryIndex {
     /// The table with all changes up to now.
     fn synchronized(&self) -> MutexGuard<'_, IndexTable> {
         let mut table = self.table.lock();
-        // With the lock, so that no reader finds the queue empty before its marks have their effect.
+        // Hold the lock, so that no reader finds the queue empty before its marks have taken effect.
         let marks = self.feed.take_marks();
         if marks.has_all {
             table.replacements += 1;

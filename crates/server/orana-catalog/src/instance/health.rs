@@ -4,6 +4,7 @@
 use std::fmt;
 
 use orana_core::Timestamp;
+use orana_state::gate::HoldReason;
 use orana_state::setting::StatusOverride;
 use orana_state::status::{NotServingReason, ServingStatus, SuspectReason, UnlistedReason};
 
@@ -16,15 +17,15 @@ pub enum Health {
     Up,
     /// It has just started.
     Starting(StartPhase),
-    /// Its lease is overdue. It stays listed, because many clients missed heartbeats at the same time.
+    /// Its lease has run out. It stays listed, because many clients missed heartbeats at the same time.
     Suspect,
     /// Its client has lost its connection. It stays listed, because too few other instances remain.
     Disconnected,
-    /// Its client may have ended. It is out of the lists until the client returns.
+    /// Its client may have exited. It is out of the lists until the client returns.
     Hidden,
     /// It does not work.
     Unhealthy(UnhealthyCause),
-    /// It shall get no calls.
+    /// It must not get calls.
     Disabled(DisabledCause),
     /// A drain has taken its address out of all lists.
     Drained,
@@ -35,6 +36,8 @@ pub enum Health {
 pub enum StartPhase {
     /// Its client reports that it is not serving yet.
     NotReady,
+    /// The readiness gate keeps it out of all lists.
+    Gated(HoldReason),
     /// Dubbo's consumers send it a growing share of the calls.
     WarmingUp,
 }
@@ -44,8 +47,8 @@ pub enum StartPhase {
 pub enum UnhealthyCause {
     /// Its client says so.
     Reported,
-    /// Its client has missed its beats. Only Nacos clients learn of it: the others would drop the instances of
-    /// a mass silence before their expiry is held back.
+    /// Its client has missed heartbeats. Only Nacos clients are told, because during a network failure the other
+    /// clients would drop the instances before self-preservation starts.
     MissedHeartbeats,
     /// It has failed the check with this description.
     FailedCheck(String),
@@ -61,7 +64,7 @@ pub enum DisabledCause {
         /// Whether only its Dubbo URL says so. Consumers still receive that URL, because a rule can change its weight.
         is_in_url: bool,
     },
-    /// An operator or a script has switched it off.
+    /// An operator or a script has disabled it.
     Operator {
         /// The user, or the address of an anonymous client.
         by: String,
@@ -83,6 +86,10 @@ pub fn health(instance: &Instance, registration: &Registration, now: Timestamp) 
         ServingStatus::NotServing(reason) => explain(reason, instance, registration),
         ServingStatus::Unlisted(UnlistedReason::Drained) => Health::Drained,
         ServingStatus::Unlisted(UnlistedReason::Hidden) => Health::Hidden,
+        ServingStatus::Unlisted(UnlistedReason::Gated) => {
+            let hold = instance.setting.as_ref().and_then(|setting| setting.hold.as_ref());
+            Health::Starting(StartPhase::Gated(hold.map_or(HoldReason::Delay, |hold| hold.reason)))
+        }
     }
 }
 
@@ -129,7 +136,7 @@ impl Health {
         match self {
             Health::Up | Health::Starting(StartPhase::WarmingUp) => 0,
             Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => 1,
-            Health::Starting(StartPhase::NotReady) => 2,
+            Health::Starting(StartPhase::NotReady | StartPhase::Gated(_)) => 2,
             Health::Unhealthy(_) => 3,
             Health::Disabled(_) | Health::Drained => 4,
             Health::Hidden => 5,
@@ -142,6 +149,11 @@ impl fmt::Display for Health {
         match self {
             Health::Up => f.write_str("it is serving"),
             Health::Starting(StartPhase::NotReady) => f.write_str("its client reports that it is starting"),
+            Health::Starting(StartPhase::Gated(reason)) => f.write_str(match reason {
+                HoldReason::FirstProbe => "the readiness gate holds it until its first probe",
+                HoldReason::NotReady => "the readiness gate holds it, because its readiness probe fails",
+                HoldReason::Delay => "the readiness gate holds it for a fixed delay",
+            }),
             Health::Starting(StartPhase::WarmingUp) => f.write_str("it is warming up and gets fewer calls"),
             Health::Suspect => f.write_str("it missed its heartbeats, but self-preservation keeps it listed"),
             Health::Disconnected => {

@@ -2,7 +2,7 @@
 //! ZooKeeper clients, with the same functions for kinds and for the serving status.
 
 use orana_core::Timestamp;
-use orana_core::spring_metadata::{WEIGHT_KEY, parse_weight};
+use orana_core::spring_metadata::{COPIED_WEIGHT_KEY, WEIGHT_KEY, parse_weight};
 use orana_state::registration::KindSet;
 use orana_state::setting::OverrideStatus;
 use orana_state::status::{Liveness, ServingStatus, SuspectReason, is_listed_as_callable};
@@ -104,13 +104,15 @@ pub struct ListedEntry<'i> {
     /// One of its registrations.
     pub registration: &'i Registration,
     reader: ListReader,
+    /// See [`needs_weight_metadata`].
+    has_weight_metadata: bool,
 }
 
 /// The entries that a reader gets, also those that are not serving: each protocol has a field that says so.
 ///
-/// A reader gets all instances that were registered through its own protocol, and of the others the kind that is
-/// there already. An instance appears once. Only where a protocol identifies instances by ids does each id of
-/// that protocol appear.
+/// A reader gets all instances that were registered through its own protocol, and those of other protocols if they are
+/// of a kind that the reader can call. An instance appears once. Only where a protocol identifies instances by ids does
+/// each id of that protocol appear.
 pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader: ListReader) -> Vec<ListedEntry<'i>> {
     let readable = |instance: &'i Instance| {
         instance
@@ -124,6 +126,7 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
         wanted.map(|registration| registration.kind).collect()
     };
     let visible = KindSet::visible(kinds(true), kinds(false), InstanceKind::Plain);
+    let has_weight_metadata = needs_weight_metadata(instances.clone());
     let mut own = Vec::new();
     let mut foreign = Vec::new();
     for instance in instances.clone() {
@@ -131,6 +134,7 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
             instance,
             registration,
             reader,
+            has_weight_metadata,
         };
         let own_before = own.len();
         let of_reader = readable(instance).filter(|registration| reader.owns(registration));
@@ -154,6 +158,15 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
     }
     own.append(&mut foreign);
     own
+}
+
+/// Whether the lists repeat each weight in the metadata, which is the only place where Spring Cloud's `weighted` load
+/// balancer looks. That balancer counts a missing value as 1, so either all instances get one or none does. Applications
+/// that register this metadata themselves have their own scale, and are left alone.
+fn needs_weight_metadata<'i>(mut instances: impl Iterator<Item = &'i Instance> + Clone) -> bool {
+    let has_operator_weight = |instance: &Instance| instance.setting.as_ref().is_some_and(|one| one.weight.is_some());
+    instances.clone().any(has_operator_weight)
+        && !instances.any(|instance| instance.record().metadata.contains_key(WEIGHT_KEY))
 }
 
 /// A client can register one address under any number of ids, and each entry has the metadata of the setting.
@@ -186,7 +199,7 @@ impl ListReader {
     fn can_call(self, kind: InstanceKind, visible: KindSet) -> bool {
         match self {
             ListReader::Nacos | ListReader::Http => visible.contains(kind),
-            // A Eureka client would call the port of Dubbo.
+            // A Eureka client would send HTTP requests to the Dubbo port.
             ListReader::Eureka => kind == InstanceKind::Plain && visible.contains(kind),
             ListReader::DubboApplications => kind == InstanceKind::DubboApplication,
         }
@@ -198,6 +211,7 @@ impl PartialEq for ListedEntry<'_> {
     fn eq(&self, other: &ListedEntry<'_>) -> bool {
         self.registration.version == other.registration.version
             && self.instance.setting == other.instance.setting
+            && self.has_weight_metadata == other.has_weight_metadata
             && self.is_healthy() == other.is_healthy()
             && self.is_suspect() == other.is_suspect()
     }
@@ -243,7 +257,7 @@ impl ListedEntry<'_> {
         self.registration.is_starting
     }
 
-    /// Whether the expiry of its lease is held back.
+    /// Whether self-preservation keeps its lease from expiring.
     pub fn is_suspect(&self) -> bool {
         matches!(
             self.registration.liveness,
@@ -265,6 +279,12 @@ impl ListedEntry<'_> {
             || self.registration.protocol == Some(ClientProtocol::Import);
         if !keeps_spelling {
             record.normalize_host();
+        }
+        if self.has_weight_metadata && self.registration.kind == InstanceKind::Plain {
+            // Spring parses this as an integer.
+            let weight = record.weight.ceil() as u32;
+            record.metadata.insert(WEIGHT_KEY.to_owned(), weight.to_string());
+            record.metadata.insert(COPIED_WEIGHT_KEY.to_owned(), "true".to_owned());
         }
         record
     }

@@ -44,3 +44,25 @@ impl Catalog {
         entries.iter().map(|entry| entry.instance).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_threshold_is_reached_when_the_healthy_share_does_not_exceed_it() {
+        for (case, threshold, healthy, total, expected) in [
+            ("above", 0.5, 51, 100, false),
+            ("exactly at it", 0.5, 50, 100, true),
+            ("at a share that binary cannot represent", 0.3, 3, 10, true),
+            ("below", 0.5, 49, 100, true),
+            ("zero, with one healthy instance", 0.0, 1, 100, false),
+            ("zero is not off", 0.0, 0, 100, true),
+            ("one is always reached", 1.0, 100, 100, true),
+            ("an empty list", 1.0, 0, 0, false),
+        ] {
+            let threshold = ProtectThreshold(threshold);
+            assert_eq!(threshold.is_reached(healthy, total), expected, "{case}");
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! Registers, renews and removes the registrations of all protocols but ZooKeeper's.
+//! Registers, renews and deregisters instances for every protocol except ZooKeeper.
 
 use std::collections::BTreeMap;
 use std::hash::Hash;
@@ -9,13 +9,13 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceUrl};
 use orana_state::{
-    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, Permission, Registration,
-    RegistrationKey, RegistrationOwner, RegistrationRef, RejectionReason, ServiceDirectory, State,
+    ClientInstance, CommandAction, CommandEffect, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
+    RegistrationOwner, RegistrationRef, RejectionReason, ServiceDirectory, State,
 };
 
 use super::listed::tls_from_metadata;
 use super::tree_node::omit_url_metadata;
-use crate::{Author, Catalog, CatalogError};
+use crate::{Author, Catalog, CatalogError, protected_spelling};
 
 /// Four times the largest URL that `dubbo://` clients can register.
 const MAX_METADATA_BYTES: usize = 256 << 10;
@@ -110,6 +110,8 @@ impl Catalog {
             record.len(),
             is_ephemeral && !self.is_persistent(caller, &key),
         )?;
+        caller.check_provider_application(&key.namespace, &key.directory, &key.name)?;
+        self.check_registry_directory(caller, &key.namespace, &key.directory)?;
         self.check_other_spellings(&key)?;
         Ok(Registration {
             key,
@@ -119,27 +121,16 @@ impl Catalog {
         })
     }
 
-    /// Eureka clients get `BANK` and `bank` as one application, so a new spelling must not bypass the ACL of another.
     fn check_other_spellings(&self, key: &RegistrationKey) -> Result<(), CatalogError> {
-        let Some(name) = key
-            .directory
-            .strip_prefix("/services/")
-            .filter(|_| key.namespace.is_public())
-        else {
-            return Ok(());
-        };
         let is_new = |state: &State| state.registrations(&key.namespace, &key.directory).next().is_none();
-        if !self.member.read_instances(is_new) {
+        if !key.namespace.is_public() || !self.member.read_instances(is_new) {
             return Ok(());
         }
-        let closed_spelling = self.member.read(|state| {
-            let applications = state.node("/services")?.children();
-            let closed = applications.filter(|node| !node.permits(Permission::Create, &[]));
-            let mut names = closed.map(|node| node.name().to_string());
-            names.find(|other| other != name && other.to_uppercase() == name.to_uppercase())
-        });
-        match closed_spelling {
-            Some(other) => Err(CatalogError::Protected(format!("/services/{other}"))),
+        match self
+            .member
+            .read(|state| protected_spelling(state, &[&key.directory], &[]))
+        {
+            Some(other) => Err(CatalogError::Protected(other)),
             None => Ok(()),
         }
     }
@@ -316,5 +307,21 @@ mod tests {
             assert_eq!(is_rule(&format!("/dubbo/a.B/{category}"), &name), expected, "{url}");
         }
         assert!(!is_rule("/services/providers", "h:1"));
+    }
+
+    #[test]
+    fn an_instance_has_at_most_256_kib_of_metadata() {
+        let limit = 256 * 1024;
+        let longest_value = limit - r#""k":"","#.len();
+        for (case, value_bytes, other_bytes, is_accepted) in [
+            ("at the limit", longest_value, 0, true),
+            ("one byte more", longest_value + 1, 0, false),
+            ("at the limit with other fields", longest_value - 100, 100, true),
+            ("one byte more in other fields", longest_value - 100, 101, false),
+        ] {
+            let metadata = BTreeMap::from([("k".to_owned(), "v".repeat(value_bytes))]);
+            let result = check_metadata_size("/services/shop", &metadata, other_bytes);
+            assert_eq!(result.is_ok(), is_accepted, "{case}");
+        }
     }
 }

@@ -8,6 +8,7 @@ use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, AuditedInstance};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
+use orana_state::gate::Hold;
 use orana_state::setting::{
     CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride,
 };
@@ -23,6 +24,8 @@ use crate::{Author, Catalog, CatalogError, CorruptRecord, Instance, ServiceId};
 pub struct SettingChange {
     /// Switches the instance on or off. It has no effect on an instance that is so by itself.
     pub enabled: Option<bool>,
+    /// Releases the instance from the readiness gate. Nacos updates do not, because they enable by default.
+    pub opens_gate: bool,
     /// Sets a status that holds whatever the client reports, or gives it up.
     pub status: Option<Option<OverrideStatus>>,
     /// The id of the Eureka registration with which `status` ends.
@@ -59,6 +62,9 @@ impl SettingChange {
             at: now,
             holders,
         };
+        if self.opens_gate {
+            setting.hold = None;
+        }
         match self.enabled {
             // Without a switch, the client can disable itself again.
             Some(true) if registered.is_none_or(|record| record.enabled) => setting.status_override = None,
@@ -216,6 +222,32 @@ impl Catalog {
         let directory = write.directory.path.clone();
         let applied = self.execute(author, &directory, CommandAction::SetInstance(Box::new(write)));
         Ok(applied.await?.zxid.0)
+    }
+
+    /// Replaces the readiness gate's hold of an instance; `None` releases it. Does nothing if the hold is no longer
+    /// `expected`, because the address may belong to another process by now.
+    ///
+    /// # Errors
+    /// If this member cannot write, or the setting has just changed.
+    pub async fn replace_hold(
+        &self,
+        directory: &ServiceDirectory,
+        instance: &InstanceKey,
+        expected: &Hold,
+        hold: Option<Hold>,
+    ) -> Result<(), CatalogError> {
+        let (setting, changed) = self.read_setting(directory, instance)?;
+        if setting.hold.as_ref() != Some(expected) {
+            return Ok(());
+        }
+        let write = SettingWrite {
+            directory: directory.clone(),
+            instance: instance.clone(),
+            setting: InstanceSetting { hold, ..setting },
+            expected: changed,
+            note: None,
+        };
+        self.write_setting(Author::Server, write).await.map(drop)
     }
 }
 

@@ -102,7 +102,7 @@ mod tests {
     fn consumed_services(fixture: &Fixture) -> Vec<String> {
         let snapshot = Snapshot::of_state(fixture.state.clone());
         let mut rows = Vec::new();
-        for service in snapshot.services.iter() {
+        for service in snapshot.services() {
             let consumers = service.consumers(&[]).len();
             if consumers > 0 {
                 rows.push(format!("{} {}/{consumers}", service.id, service.provider_count()));

@@ -183,8 +183,11 @@ impl ServiceId {
 
 impl fmt::Display for ServiceId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.short_name())?;
-        if *self.group == *DEFAULT_GROUP && self.namespace.is_public() {
+        let name = self.short_name();
+        f.write_str(&name)?;
+        // A client could otherwise register a name that reads like the ID of a service in another namespace.
+        let looks_qualified = name.matches('@').nth(1).is_some();
+        if *self.group == *DEFAULT_GROUP && self.namespace.is_public() && !looks_qualified {
             return Ok(());
         }
         write!(f, "@{}@{}", self.group, self.namespace)
@@ -280,5 +283,14 @@ mod tests {
             let service = ServiceId::new(&NamespaceId::parse(&namespace).unwrap(), &group, &name);
             prop_assert_eq!(ServiceId::of_directory(service.directory(), service.key()), service);
         }
+    }
+
+    #[test]
+    fn a_name_cannot_imitate_the_id_of_another_namespace() {
+        let genuine = ServiceId::new(&NamespaceId::from_stored("prod"), DEFAULT_GROUP, "pay").to_string();
+        assert_ne!(
+            ServiceId::new(&NamespaceId::public(), DEFAULT_GROUP, &genuine).to_string(),
+            genuine
+        );
     }
 }

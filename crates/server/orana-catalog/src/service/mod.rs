@@ -21,6 +21,7 @@ use crate::{IgnoredEntry, Instance, Subscriber};
 
 pub use consumers::ConsumerGroup;
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
+pub use permissions::protected_spelling;
 pub(crate) use removal::EmptyServices;
 pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
 pub(crate) use snapshot::ServiceCache;
@@ -82,6 +83,8 @@ pub struct Service {
 pub struct MappedProvider {
     instances: Arc<[Instance]>,
     position: usize,
+    /// That of the application.
+    directory: ServiceDirectory,
     /// Whether its metadata document names the service, or its application has registered the service.
     pub is_confirmed: bool,
 }
@@ -169,9 +172,16 @@ impl Service {
         self.provided_by.contains(application) || self.called_by.contains(application)
     }
 
-    /// The patterns of an account can name the service, or all applications that provide it.
+    /// The scopes of an account can name the service, or all applications that provide it.
     pub fn is_visible(&self, caller: &Caller) -> bool {
         self.is_granted(|namespace, path| caller.sees(namespace, path))
+    }
+
+    /// Whether the caller may read all applications from which the mapping takes providers. Whoever may write an interface
+    /// can map it to any application.
+    pub fn has_only_visible_providers(&self, caller: &Caller) -> bool {
+        let mut directories = self.mapped_providers.iter().map(|mapped| &mapped.directory);
+        caller.sees_everything() || directories.all(|directory| caller.sees(&directory.namespace, &directory.path))
     }
 
     /// Like [`Service::is_visible`], for a change.

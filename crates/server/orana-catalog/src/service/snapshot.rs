@@ -1,31 +1,35 @@
-//! All services at one moment. A service is built again only if one of its listings has changed, so the cost of a
-//! snapshot follows the changes since the previous one.
+//! A view of all services at one moment. A service is rebuilt only if one of its listings has changed, so the cost of a
+//! snapshot depends on the changes since the previous one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use ahash::RandomState;
+use orana_access::Caller;
 use orana_core::{Category, NamespaceId, ServiceSelector};
+use orana_member::simulation::{self, Bug};
 use orana_state::{Address, ServiceDirectory, State};
 
 use super::consumers::{any_interface_directory, is_redundant};
 use super::sources::{ListingsByDirectory, ServiceSources, mapped_directories};
 use super::table::ServiceTable;
 use super::{Service, ServiceId, interface_of, sibling};
-use crate::{Catalog, CatalogError, ConfigId, Instance, Listing};
+use crate::{Access, Catalog, CatalogError, Config, ConfigId, Instance, Listing, check_permissions};
 
 /// What the decisions of operators depend on. It keeps a copy of the state, so drop it after the request.
+///
+/// A handler gets it from [`Catalog::view`], and then finds only the services and configs that its caller may read, so it
+/// has no filter to forget. A decision that depends on the data of others has to ask for [`Snapshot::unrestricted`].
 #[derive(Clone)]
 pub struct Snapshot {
-    /// For configurations, drains and the audit log. It is not older than `services`.
-    pub state: State,
-    /// All services, sorted by name, then by group and namespace.
-    pub services: Arc<[Arc<Service>]>,
     /// The services contain all changes up to this command.
     pub revision: i64,
-    /// The [`Catalog::config_change_count`] of `state`.
+    /// The [`Catalog::config_change_count`] of the state.
     pub config_changes: u64,
+    state: State,
     table: Arc<ServiceTable>,
+    /// `None` if nothing is hidden.
+    viewer: Option<Caller>,
 }
 
 /// The services of the previous snapshot, and what they were built from.
@@ -45,17 +49,28 @@ pub(crate) struct ServiceCache {
 type ListingChange = (ServiceDirectory, Option<Arc<Listing>>);
 
 impl Catalog {
-    /// All services, with all changes up to this call. The caller of this function checks the patterns of its
-    /// client with [`Service::is_visible`].
+    /// The services and configs that the caller may read, with all changes up to this call.
     ///
     /// # Errors
     /// If the server stops.
-    pub async fn snapshot(self: &Arc<Self>) -> Result<Snapshot, CatalogError> {
-        self.blocking(Catalog::snapshot_blocking).await
+    pub async fn view(self: &Arc<Self>, caller: &Caller) -> Result<Snapshot, CatalogError> {
+        let is_unfiltered = caller.sees_everything() || simulation::has_bug(Bug::UnfilteredView);
+        Ok(Snapshot {
+            viewer: (!is_unfiltered).then(|| caller.clone()),
+            ..self.unrestricted_view().await?
+        })
     }
 
-    /// As [`Catalog::snapshot`]. Blocks.
-    pub fn snapshot_blocking(&self) -> Snapshot {
+    /// The data of all accounts, for the server's own tasks.
+    ///
+    /// # Errors
+    /// If the server stops.
+    pub async fn unrestricted_view(self: &Arc<Self>) -> Result<Snapshot, CatalogError> {
+        self.blocking(Catalog::unrestricted_view_blocking).await
+    }
+
+    /// As [`Catalog::unrestricted_view`]. Blocks.
+    pub fn unrestricted_view_blocking(&self) -> Snapshot {
         let mut cache = self.services.lock();
         let revision = self.revision();
         let changes = match self.index.take_changed() {
@@ -92,21 +107,45 @@ impl Snapshot {
         cache.snapshot(state, revision, 0)
     }
 
+    /// The same moment with the data of all accounts. Nothing that is found in it may reach the caller.
+    #[must_use]
+    pub fn unrestricted(&self) -> Snapshot {
+        Snapshot {
+            viewer: None,
+            ..self.clone()
+        }
+    }
+
+    /// The state, which is not older than the services. It is not filtered: use it for the details of something that this
+    /// snapshot has returned or checked, and for records that check their own visibility.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    fn shows(&self, service: &Service) -> bool {
+        self.viewer.as_ref().is_none_or(|caller| service.is_visible(caller))
+    }
+
+    /// The services, sorted by name, then by group and namespace.
+    pub fn services(&self) -> impl Iterator<Item = &Arc<Service>> + Clone {
+        self.table.sorted.iter().filter(|service| self.shows(service))
+    }
+
     /// The services of all namespaces and groups with this name or, for Dubbo, with this interface.
-    pub fn named(&self, name: &str) -> &[Arc<Service>] {
-        self.table.named(name)
+    pub fn named<'s>(&'s self, name: &str) -> impl Iterator<Item = &'s Arc<Service>> + Clone + use<'s> {
+        self.table.named(name).iter().filter(|service| self.shows(service))
     }
 
     /// The services whose instances are in this directory.
     pub fn in_directory<'s>(&'s self, directory: &'s ServiceDirectory) -> impl Iterator<Item = &'s Arc<Service>> {
         let id = ServiceId::of_directory(directory, interface_of(directory).as_ref());
-        let named = self.named(id.interface()).iter();
-        named.filter(move |service| service.id.directory() == directory)
+        self.named(id.interface())
+            .filter(move |service| service.id.directory() == directory)
     }
 
     /// The services for which [`Service::involves`] this application holds, in no order.
     pub fn involving<'s>(&'s self, application: &str) -> impl Iterator<Item = &'s Arc<Service>> + use<'s> {
-        self.table.involving(application)
+        self.table.involving(application).filter(|service| self.shows(service))
     }
 
     /// The services that the key of a rule can name. They are enough for [`ConfigId::is_visible`].
@@ -119,8 +158,22 @@ impl Snapshot {
     }
 
     /// The number of services in each namespace that has some.
-    pub fn service_counts(&self) -> &BTreeMap<NamespaceId, usize> {
-        &self.table.counts
+    pub fn service_counts(&self) -> BTreeMap<NamespaceId, usize> {
+        let mut counts = self.table.counts.clone();
+        let Some(caller) = &self.viewer else {
+            return counts;
+        };
+        // Every console page calls this, so only the namespaces that the caller sees in part are recounted.
+        let is_partial =
+            |namespace: &&NamespaceId| caller.may_use_namespace(namespace) && !caller.sees_all_below(namespace, "/");
+        let partial = BTreeSet::from_iter(self.table.counts.keys().filter(is_partial));
+        counts.retain(|namespace, _| caller.sees_all_below(namespace, "/"));
+        for service in self.table.sorted.iter().take_while(|_| !partial.is_empty()) {
+            if partial.contains(&service.id.namespace) && self.shows(service) {
+                *counts.entry(service.id.namespace.clone()).or_default() += 1;
+            }
+        }
+        counts
     }
 
     /// The providers in their own directories that a drain of `address` covers, in the order of the services.
@@ -128,13 +181,46 @@ impl Snapshot {
         &'s self,
         address: &'s Address<'_>,
     ) -> impl Iterator<Item = (&'s Arc<Service>, &'s Instance)> {
-        self.services.iter().flat_map(move |service| {
+        let found = self.table.sorted.iter().flat_map(move |service| {
             let covered = service
                 .instances
                 .iter()
                 .filter(|instance| address.covers(&instance.address));
             covered.map(move |instance| (service, instance))
-        })
+        });
+        found.filter(|(service, _)| self.shows(service))
+    }
+
+    /// Whether the caller's scopes include the config, or the service whose rule it is. Nothing is audited.
+    pub fn shows_config(&self, id: &ConfigId) -> bool {
+        let is_visible = |caller: &Caller| id.is_visible(&[], caller) || id.is_visible(&self.named_by_rule(id), caller);
+        self.viewer.as_ref().is_none_or(is_visible)
+    }
+
+    /// The configs of one namespace, as in [`ConfigId::all`].
+    pub fn config_ids(&self, namespace: &str) -> Vec<ConfigId> {
+        let mut ids = ConfigId::all(&self.state, Some(namespace));
+        ids.retain(|id| self.shows_config(id));
+        ids
+    }
+
+    /// Checks the scopes and ACLs of a config, as [`check_permissions`] does.
+    ///
+    /// # Errors
+    /// [`CatalogError::Denied`]. The rejection is audited.
+    pub fn check_config(&self, caller: &Caller, id: &ConfigId, access: Access) -> Result<(), CatalogError> {
+        check_permissions(&self.state, &self.named_by_rule(id), caller, id, access)
+    }
+
+    /// Reads a config, which need not exist.
+    ///
+    /// # Errors
+    /// [`CatalogError::Denied`] if it is outside the caller's scopes, or the error of [`Config::read`].
+    pub fn config(&self, id: &ConfigId) -> Result<Config, CatalogError> {
+        match &self.viewer {
+            Some(caller) if !self.shows_config(id) => Err(caller.reject_resource(&id.namespace, &id.path()).into()),
+            _ => Ok(Config::read(&self.state, id)?),
+        }
     }
 }
 
@@ -142,7 +228,7 @@ impl ServiceCache {
     fn snapshot(&self, state: State, revision: i64, config_changes: u64) -> Snapshot {
         Snapshot {
             state,
-            services: self.table.sorted.clone(),
+            viewer: None,
             revision,
             config_changes,
             table: self.table.clone(),
@@ -225,7 +311,7 @@ impl ServiceCache {
             }
         }
 
-        // Any other service can make a service of `*` redundant, so all of those are decided again.
+        // Any other service can make a wildcard (`*`) service redundant, so all wildcard services are reevaluated.
         self.any_interface
             .extend(added.extract_if(.., |service| is_any_interface(service)));
         removed.extend_from_slice(self.table.named(ServiceSelector::ANY));
@@ -259,7 +345,7 @@ mod tests {
                 service.serving
             )
         };
-        snapshot.services.iter().map(describe).collect()
+        snapshot.services().map(describe).collect()
     }
 
     #[test]
@@ -276,8 +362,8 @@ mod tests {
                 Vec::from_iter(services.iter().map(of_one))
             };
             let from_scratch = Snapshot::of_state(fixture.state.clone());
-            assert_eq!(facts(&cache.table.sorted), facts(&from_scratch.services));
-            assert_eq!(&cache.table.counts, from_scratch.service_counts());
+            assert_eq!(facts(&cache.table.sorted), facts(&from_scratch.table.sorted));
+            assert_eq!(cache.table.counts, from_scratch.service_counts());
             let is_new = |service: &&Arc<Service>| !before.iter().any(|old| Arc::ptr_eq(old, service));
             let rebuilt = cache.table.sorted.iter().filter(is_new);
             Vec::from_iter(rebuilt.map(|service| service.id.to_string()))

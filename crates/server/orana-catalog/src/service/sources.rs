@@ -129,7 +129,11 @@ impl<'l> ServiceSources<'l> {
                 mapped_providers,
                 mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
                 ignored: ignored.cloned().collect(),
-                is_protected: self.own.is_some_and(|own| own.is_protected),
+                is_protected: self
+                    .own
+                    .iter()
+                    .chain(&self.applications)
+                    .any(|listing| listing.is_protected),
                 has_settings: with_settings.contains(&id),
                 serving: 0,
                 unconfirmed: 0,
@@ -253,6 +257,7 @@ impl<'l> ServiceSources<'l> {
                     mapped.push(MappedProvider {
                         instances: instances.clone(),
                         position: provider.position,
+                        directory: listing.directory.clone(),
                         is_confirmed: provider.services.is_some() || registering.contains(instance.application()),
                     });
                 }

@@ -3,7 +3,7 @@
 //! Thousands of clients follow the same few lists, so a report names each subject once, and its clients refer to it.
 
 use std::collections::{BTreeSet, HashMap};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -26,13 +26,6 @@ pub enum ClientScope {
     All,
     /// Which of these nodes ZooKeeper clients watch.
     Nodes(Vec<Arc<str>>),
-    /// Those of the clients at one address. The other clients are reported without their subjects.
-    Address {
-        /// `None` matches no client.
-        host: Option<IpAddr>,
-        /// 0 for all clients of the host.
-        port: u16,
-    },
     /// The lists of the clients that have named one of these applications. The other clients are left out.
     Applications(BTreeSet<Arc<str>>),
 }
@@ -73,14 +66,18 @@ pub struct ReportedClient {
     pub address: SocketAddr,
     /// What it has said about itself.
     pub label: ClientLabel,
+    /// The host that it has reported as its own. Behind NAT or a proxy, this differs from `address`.
+    pub reported_host: Option<String>,
     /// The lease that owns its registrations.
     pub lease: Option<LeaseId>,
-    /// The start of its connection.
+    /// The start of its connection, or its first poll.
     pub connected_at: Option<Timestamp>,
     /// The number of its subjects, in each scope.
     pub subscription_count: usize,
     /// Its subjects within the scope.
     pub subscriptions: Vec<SubscriptionEntry>,
+    /// The configs whose latest version it has rejected: each position in [`ClientReport::subjects`], with the reason.
+    pub rejections: Vec<(usize, String)>,
 }
 
 /// The clients of one member.
@@ -135,10 +132,12 @@ impl<'s> ClientCollector<'s> {
                 protocol,
                 address,
                 label: ClientLabel::default(),
+                reported_host: None,
                 lease: None,
                 connected_at: None,
                 subscription_count: 0,
                 subscriptions: Vec::new(),
+                rejections: Vec::new(),
             });
             clients.len() - 1
         });
@@ -147,9 +146,6 @@ impl<'s> ClientCollector<'s> {
             scope: self.scope,
             wants_all: match self.scope {
                 ClientScope::All => true,
-                ClientScope::Address { host, port } => {
-                    *host == Some(address.ip()) && [0, address.port()].contains(port)
-                }
                 ClientScope::Counts | ClientScope::Nodes(_) | ClientScope::Applications(_) => false,
             },
             subjects: &mut self.report.subjects,
@@ -192,6 +188,13 @@ impl CollectedClient<'_> {
         self.client.lease = lease.or(self.client.lease);
     }
 
+    /// Sets the host that it has reported as its own, normalized by [`orana_core::Address`].
+    pub fn set_reported_host(&mut self, host: &str) {
+        if self.wants_all && !host.is_empty() {
+            self.client.reported_host = Some(host.to_owned());
+        }
+    }
+
     /// Counts a subject, and names it if the scope has all subjects. `read` returns it with the value of
     /// [`SubscriptionEntry::revision`].
     pub fn add_subscription(&mut self, read: impl FnOnce() -> (SubscriptionTarget, Option<i64>)) {
@@ -199,6 +202,13 @@ impl CollectedClient<'_> {
         if self.wants_all {
             let (subject, revision) = read();
             self.name(subject, revision);
+        }
+    }
+
+    /// The client has rejected the latest version of the subject that was added last.
+    pub(crate) fn add_rejection(&mut self, reason: &str) {
+        if let Some(entry) = self.client.subscriptions.last().filter(|_| self.wants_all) {
+            self.client.rejections.push((entry.subject, reason.to_owned()));
         }
     }
 

@@ -40,6 +40,7 @@ struct ClientReads {
     label: ClientLabel,
     lease: Option<LeaseId>,
     polls: bool,
+    first_read_at: Instant,
     /// By the hash of directory and service.
     lists: HashMap<u64, LastRead, RandomState>,
 }
@@ -102,6 +103,7 @@ impl ListReads {
             label: label(),
             lease: read.lease,
             polls: read.polls,
+            first_read_at: now,
             lists: HashMap::default(),
         });
         let is_new = !client.lists.contains_key(&hash);
@@ -211,6 +213,10 @@ impl ListReads {
             }
             let mut client = collector.http_client(*protocol, *address);
             client.describe(&reads.label);
+            if reads.polls {
+                let age = now.saturating_duration_since(reads.first_read_at);
+                client.set_connection(orana_member::wall_time() - age, None);
+            }
             for last in lists {
                 client.add_subscription(|| {
                     let subject = match last.directory.clone() {

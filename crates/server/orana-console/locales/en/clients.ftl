@@ -1,7 +1,7 @@
 ## Messages of the API
 
 message-unknown-client = There is no client <code>{ $name }</code>. It may have disconnected.
-message-several-clients = { $count } clients have the address <code>{ $name }</code>.
+message-several-clients = { $count } clients match <code>{ $name }</code>.
 message-invalid-node-path = A path looks like <code>/dubbo/config</code>.
 message-unknown-node = There is no node <code>{ $path }</code>.
 message-protected-node = The ACL of <code>{ $path }</code> denies you read access. Ask an administrator.
@@ -79,6 +79,7 @@ clients-state-serving = Serving
 clients-state-not-serving = Not serving
 clients-state-current = Up to date
 clients-state-behind = Behind
+clients-state-rejected = Rejected the latest version
 clients-state-missing = Does not exist
 
 ## The tree

@@ -74,6 +74,7 @@ frame-development-mode = Development mode: no authentication.
 frame-development-mode-hint = Anyone who can reach this server can read and change all data. Do not use it in production.
 frame-read-only = This member is not accepting changes from operators. Clients can still read.
 frame-open-cluster = Open cluster
+frame-see-manual = For help, see <code>{ $path }</code> in the manual.
 frame-to-overview = Go to overview
 frame-keys = Keyboard shortcuts
 frame-keys-on = Enable single-key shortcuts

@@ -67,6 +67,7 @@ clients-state-serving = 可用
 clients-state-not-serving = 不可用
 clients-state-current = 已是最新
 clients-state-behind = 尚未更新
+clients-state-rejected = 已拒绝最新版本
 clients-state-missing = 不存在
 
 ## The tree

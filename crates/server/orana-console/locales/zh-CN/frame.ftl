@@ -71,6 +71,7 @@ frame-development-mode = 开发模式：未开启鉴权。
 frame-development-mode-hint = 任何能访问此服务端的人都可以读取和修改全部数据，请勿用于生产环境。
 frame-read-only = 此节点当前不接受运维变更，客户端仍可读取。
 frame-open-cluster = 查看集群
+frame-see-manual = 详见手册 <code>{ $path }</code>。
 frame-to-overview = 返回概览
 frame-keys = 键盘快捷键
 frame-keys-on = 启用单键快捷键

@@ -38,6 +38,16 @@ pub(super) fn timeline_of_instance(request: &PageRequest, entries: &[EventEntry]
     })
 }
 
+/// What happened to which instance, outside a list.
+pub(super) fn sentence(request: &PageRequest, entry: &EventEntry) -> Html {
+    let template = TimelineTemplate {
+        request,
+        entries: &[],
+        names_instances: true,
+    };
+    Html::join([template.event(entry), template.subject(entry)], ": ")
+}
+
 /// This page with the entries before those of a full `events`. It sets the parameter `to`.
 pub(super) fn earlier(request: &PageRequest, events: &EventList) -> Option<Link> {
     let oldest = events.entries.last()?;
@@ -78,7 +88,7 @@ impl TimelineTemplate<'_> {
         }
     }
 
-    /// The event log knows the interface, which several services can have, so the link is a search.
+    /// The service may have been removed, so the link is a search.
     fn subject(&self, entry: &EventEntry) -> Sentence {
         let address = Link::new("/addresses")
             .segment(&entry.address)
@@ -92,7 +102,7 @@ impl TimelineTemplate<'_> {
         };
         sentence
             .markup("address", ui::link(address, &entry.address))
-            .markup("service", ui::link(services, &entry.service))
+            .markup("service", ui::link(services, ui::service_name(&entry.service_id)))
             .markup("namespace", self.request.namespace_badge(&entry.namespace))
     }
 

@@ -8,18 +8,23 @@ mod clients;
 mod cluster;
 mod configs;
 mod events;
+mod gates;
 mod instances;
 mod login;
 mod monitor;
 mod namespaces;
+mod oidc;
 mod overview;
+mod rollouts;
 mod rules;
 mod search;
 mod section;
 mod services;
 mod subject;
+mod timeline;
 mod transfer;
 mod tree;
+mod webhooks;
 
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{Problem, ProblemCode, message};
@@ -30,7 +35,7 @@ use crate::form::decode_segment;
 use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
 
-fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
+pub(crate) fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
     let path = request.path.strip_suffix('/').unwrap_or(&request.path);
     path.split('/').skip(1).map(decode_segment).collect()
 }
@@ -67,6 +72,8 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["counts"] => Box::pin(overview::counts(request)).await,
         ["search", rest @ ..] => Box::pin(search::open(request, rest)).await,
         ["login" | "setup"] => Box::pin(login::show(request)).await,
+        ["login", "oidc"] => Box::pin(oidc::start(request)).await,
+        ["login", "oidc", "callback"] => Box::pin(oidc::finish(request)).await,
         ["change"] => Box::pin(rules::rule_template(request)).await,
         ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
         ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,
@@ -75,13 +82,18 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["clients", rest @ ..] => Box::pin(clients::open(request, rest)).await,
         ["cluster", rest @ ..] => Box::pin(cluster::open(request, rest)).await,
         ["configs", rest @ ..] => Box::pin(configs::open(request, rest)).await,
+        ["events", rest @ ..] => Box::pin(timeline::open(request, rest)).await,
+        ["gates", rest @ ..] => Box::pin(gates::open(request, rest)).await,
         ["instances", rest @ ..] => Box::pin(instances::open(request, rest)).await,
         ["monitor", rest @ ..] => Box::pin(monitor::open(request, rest)).await,
         ["namespaces", rest @ ..] => Box::pin(namespaces::open(request, rest)).await,
+        ["problems", rest @ ..] => Box::pin(overview::mutes::open(request, rest)).await,
+        ["rollouts", rest @ ..] => Box::pin(rollouts::open(request, rest)).await,
         ["rules", rest @ ..] => Box::pin(rules::open(request, rest)).await,
         ["services", rest @ ..] => Box::pin(services::open(request, rest)).await,
         ["transfer", rest @ ..] => Box::pin(transfer::open(request, rest)).await,
         ["tree", rest @ ..] => Box::pin(tree::open(request, rest)).await,
+        ["webhooks", rest @ ..] => Box::pin(webhooks::open(request, rest)).await,
         _ => PageResponse::not_found(),
     }
 }

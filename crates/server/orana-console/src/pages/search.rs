@@ -15,7 +15,7 @@ use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, short_name};
 
 /// The kinds in the order of the page, with their icons.
-const GROUPS: [(Kind, &str); 7] = [
+const GROUPS: [(Kind, &str); 9] = [
     (Kind::Address, "server"),
     (Kind::Service, "services"),
     (Kind::Method, "play"),
@@ -23,6 +23,8 @@ const GROUPS: [(Kind, &str); 7] = [
     (Kind::Instance, "server"),
     (Kind::Config, "file"),
     (Kind::Rule, "rules"),
+    (Kind::Client, "clients"),
+    (Kind::FormerService, "events"),
 ];
 const SUGGESTIONS_OF_A_KIND: usize = 3;
 
@@ -133,6 +135,11 @@ fn row(request: &PageRequest, hit: &SearchHit) -> HitRow {
             let full_name = ServiceIdParts::of(&hit.id).name.trim_end_matches(':');
             (full_name != name).then(|| full_name.to_owned())
         }
+        Kind::Client => {
+            name = hit.detail.clone().unwrap_or(name);
+            None
+        }
+        Kind::FormerService => None,
         Kind::Method => hit.service.as_deref().map(short_name),
         Kind::Config | Kind::Rule => hit.group.clone(),
         Kind::Address | Kind::Application | Kind::Instance => hit.detail.clone(),
@@ -159,6 +166,8 @@ fn page_of(request: &PageRequest, hit: &SearchHit) -> Link {
     match hit.kind {
         Kind::Address => request.link("/addresses").segment(&hit.id),
         Kind::Application => Link::new("/applications").segment(&hit.id).in_namespace(namespace),
+        Kind::Client => Link::new("/clients").segment(&hit.id).in_namespace(namespace),
+        Kind::FormerService => Link::new("/events").with("q", &hit.id).in_namespace(namespace),
         Kind::Service => Link::service(&hit.id),
         Kind::Method => Link::service(service).segment("methods").with("method", &hit.id),
         Kind::Instance => Link::new("/instances").segment(service).segment(&hit.id),

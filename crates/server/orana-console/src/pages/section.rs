@@ -1,5 +1,9 @@
 //! The entries of the navigation, and the paths that belong to each.
 
+use orana_api::accounts::Role;
+
+use crate::request::PageRequest;
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Section {
     Overview,
@@ -8,11 +12,13 @@ pub(crate) enum Section {
     Configs,
     Rules,
     Monitor,
+    Events,
     Changes,
     Clients,
     Tree,
     Cluster,
     Namespaces,
+    Webhooks,
     Access,
     /// Not in the navigation.
     Search,
@@ -21,28 +27,30 @@ pub(crate) enum Section {
 }
 
 impl Section {
-    pub(crate) const NAVIGATION: [Section; 12] = [
+    pub(crate) const NAVIGATION: [Section; 14] = [
         Section::Overview,
         Section::Services,
         Section::Applications,
         Section::Configs,
         Section::Rules,
         Section::Monitor,
+        Section::Events,
         Section::Changes,
         Section::Clients,
         Section::Tree,
         Section::Cluster,
         Section::Namespaces,
+        Section::Webhooks,
         Section::Access,
     ];
 
     /// `None` if the path is no page.
     pub(crate) fn of(path: &str) -> Option<Section> {
         match path.split('/').nth(1)? {
-            "" | "counts" => Some(Section::Overview),
-            "addresses" | "instances" => Some(Section::Services),
+            "" | "counts" | "problems" => Some(Section::Overview),
+            "addresses" | "gates" | "instances" => Some(Section::Services),
             "change" => Some(Section::Rules),
-            "transfer" => Some(Section::Configs),
+            "rollouts" | "transfer" => Some(Section::Configs),
             "search" => Some(Section::Search),
             "login" | "setup" => Some(Section::Login),
             name => Section::NAVIGATION
@@ -61,6 +69,8 @@ impl Section {
             Section::Configs => "/configs",
             Section::Rules => "/rules",
             Section::Monitor => "/monitor",
+            Section::Events => "/events",
+            Section::Webhooks => "/webhooks",
             Section::Changes => "/changes",
             Section::Clients => "/clients",
             Section::Tree => "/tree",
@@ -89,6 +99,8 @@ impl Section {
             Section::Configs => "file",
             Section::Rules => "rules",
             Section::Monitor => "monitor",
+            Section::Events => "events",
+            Section::Webhooks => "export",
             Section::Changes => "clock",
             Section::Clients => "clients",
             Section::Tree => "tree",
@@ -97,6 +109,11 @@ impl Section {
             Section::Access => "key",
             Section::Search | Section::Login => "",
         }
+    }
+
+    /// Whether the navigation offers it to a user with this role.
+    pub(crate) fn is_offered(self, request: &PageRequest) -> bool {
+        self != Section::Webhooks || request.session.role == Some(Role::Admin)
     }
 
     /// The message of the heading above this entry.

@@ -16,7 +16,7 @@ pub(crate) fn shown_subject(request: &PageRequest) -> ChangeSubject {
 /// `node` is the parameter `path` of the tree.
 fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
     let part = match *segments {
-        [] => NamespacePart::All,
+        [] | ["events"] => NamespacePart::All,
         ["services" | "applications"] | ["clients", ..] => NamespacePart::Services,
         ["services" | "instances", id, ..] => NamespacePart::Service(id.to_owned()),
         ["applications", name] => NamespacePart::Application(name.to_owned()),
@@ -30,7 +30,7 @@ fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
         }
         ["configs", ..] => NamespacePart::Configs,
         ["rules", ..] => NamespacePart::Rules,
-        ["changes" | "access", ..] => return ChangeSubject::Audit,
+        ["changes" | "access" | "webhooks", ..] => return ChangeSubject::Audit,
         ["tree", ..] => return ChangeSubject::Node(format!("/{}", node.trim_matches('/'))),
         _ => return ChangeSubject::Settings,
     };

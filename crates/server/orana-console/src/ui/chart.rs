@@ -84,10 +84,10 @@ struct PlacedMark<'a> {
 impl LineChart {
     pub(crate) fn html(&self) -> Html {
         let values = self.lines.iter().flat_map(|line| &line.points).map(|(_, value)| *value);
-        let least = if matches!(self.unit, ChartUnit::Share) {
-            0.01
-        } else {
-            1.0
+        let least = match self.unit {
+            ChartUnit::Share => 0.01,
+            ChartUnit::Count => 2.0,
+            ChartUnit::Millis => 1.0,
         };
         Html::of(&ChartTemplate {
             chart: self,

@@ -1,4 +1,4 @@
-//! Shows errors and findings of the API in the language of the user.
+//! Shows errors and warnings of the API in the language of the user.
 
 use askama::Template;
 use orana_api::{Message, Problem};

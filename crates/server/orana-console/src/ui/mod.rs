@@ -6,6 +6,7 @@ mod chart;
 mod diff;
 mod labels;
 mod listeners;
+mod manual;
 mod messages;
 mod names;
 mod namespace;
@@ -19,6 +20,6 @@ pub(crate) use labels::{Level, avatar, bar, code, health, icon, link, state};
 pub(crate) use listeners::{address_of, connection_host, connection_of};
 pub(crate) use names::{drained_name, service_name, short_name};
 pub(crate) use provisional::mark_if_provisional;
-pub(crate) use quantities::{bytes, millis, percent, time};
+pub(crate) use quantities::{bytes, exact_time, millis, percent, time};
 
 pub(crate) use crate::number::number;

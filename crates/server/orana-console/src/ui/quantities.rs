@@ -14,10 +14,14 @@ const DURATION_UNITS: [(&str, f64); 3] = [("days", 86_400.0), ("hours", 3_600.0)
 
 /// The script shows it in the zone of the browser.
 #[derive(Template)]
-#[template(source = r#"<time datetime="{{ exact }}">{{ shown }}</time>"#, ext = "html")]
+#[template(
+    source = r#"<time datetime="{{ exact }}"{% if has_seconds %} data-seconds{% endif %}>{{ shown }}</time>"#,
+    ext = "html"
+)]
 struct TimeTemplate {
     exact: String,
     shown: String,
+    has_seconds: bool,
 }
 
 /// A timestamp behind any number of references, which is how templates pass their arguments.
@@ -67,10 +71,25 @@ pub(crate) fn millis(millis: impl Quantity) -> String {
 }
 
 pub(crate) fn time(at: impl TimeArgument) -> Html {
-    let at = DateTime::from_timestamp_millis(at.timestamp().as_millis()).unwrap_or_default();
+    time_element(at.timestamp(), false)
+}
+
+/// With seconds, for events whose order matters.
+pub(crate) fn exact_time(at: impl TimeArgument) -> Html {
+    time_element(at.timestamp(), true)
+}
+
+fn time_element(at: Timestamp, has_seconds: bool) -> Html {
+    let at = DateTime::from_timestamp_millis(at.as_millis()).unwrap_or_default();
+    let format = if has_seconds {
+        "%m-%d %H:%M:%S UTC"
+    } else {
+        "%m-%d %H:%M UTC"
+    };
     Html::of(&TimeTemplate {
         exact: at.format("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        shown: at.format("%m-%d %H:%M UTC").to_string(),
+        shown: at.format(format).to_string(),
+        has_seconds,
     })
 }
 

@@ -36,7 +36,7 @@ impl<'de> Deserializer<'de> for &mut VariantRecorder {
 }
 
 /// The JSON names of all variants of an enum.
-pub(super) fn variant_names<T: DeserializeOwned>() -> &'static [&'static str] {
+pub(crate) fn variant_names<T: DeserializeOwned>() -> &'static [&'static str] {
     let mut recorder = VariantRecorder(&[]);
     assert!(T::deserialize(&mut recorder).is_err());
     assert!(
@@ -75,6 +75,7 @@ fn every_term_has_its_labels_in_both_languages() {
     assert_labeled::<orana_api::changes::RuleTemplateKind>(&["rules-tab", "rules-title", "rules-remove"]);
     assert_labeled::<orana_api::changes::UnevaluatedReason>(&["rules-untried"]);
     assert_labeled::<orana_api::clients::ClientKind>(&["clients-kind", "clients-kind-hint"]);
+    assert_labeled::<orana_api::clients::ConnectionMatch>(&["clients-match"]);
     assert_labeled::<orana_api::clients::UseKind>(&["clients-use"]);
     assert_labeled::<orana_api::clients::UseState>(&["clients-state"]);
     assert_labeled::<orana_api::cluster::MemberRole>(&["cluster-role"]);
@@ -88,6 +89,9 @@ fn every_term_has_its_labels_in_both_languages() {
     assert_labeled::<orana_api::services::ServiceState>(&["services-state"]);
     assert_labeled::<orana_api::site_policies::SitePolicy>(&["sites-policy", "sites-policy-hint"]);
     assert_labeled::<orana_api::sites::LinkState>(&["sites-link"]);
+    assert_labeled::<orana_api::timeline::EventType>(&["timeline-type"]);
+    assert_labeled::<orana_api::timeline::MemberEventKind>(&["timeline-member"]);
+    assert_labeled::<orana_api::webhooks::WebhookFormat>(&["webhooks-format"]);
     assert_labeled::<orana_api::traffic::WeightCause>(&["services-weight"]);
     assert_labeled::<orana_api::transfers::ConflictPolicy>(&["plan-policy", "plan-policy-hint"]);
     assert_labeled::<orana_api::transfers::SkipReason>(&["transfer-skipped"]);

@@ -96,7 +96,7 @@ impl ClusterMember {
         loop {
             let rejection = match (check_change(&self.ask_members().await, change), change) {
                 (Err(rejection), _) => ChangeError::Rejected(rejection),
-                // The engine rejects entries until a quorum has answered a new leader.
+                // The engine rejects entries until a quorum has acknowledged a new leader.
                 (Ok(()), _) if !self.raft.has_quorum() => ChangeError::NoQuorum,
                 // As a voter, it would delay all writes until it has received the data.
                 (Ok(()), ChangeRequest::Promote(added) | ChangeRequest::Replace(_, added))
@@ -126,7 +126,7 @@ impl ClusterMember {
         join_all(asked).await
     }
 
-    /// Whether `member` answers at `address`. One place can have several names.
+    /// Whether `member` answers at `address`. One host can have several names.
     async fn answers_at(&self, member: MemberId, address: &str) -> bool {
         let connection = self.links.open_address(address).await;
         connection.is_ok_and(|connection| connection.peer().member == member)
@@ -154,7 +154,7 @@ impl ClusterMember {
     /// The most suitable follower, and whether there is an objection to it.
     async fn find_next_leader(&self) -> Option<(bool, MemberId)> {
         let members = self.raft.members().into_iter().map(|(report, _)| report);
-        // An ended connection is known before a heartbeat is missing.
+        // A closed connection is detected sooner than a missed heartbeat.
         let is_connected = |member| self.links.connected(member, ConnectionPurpose::Control).is_ok();
         let followers =
             members.filter(|one| one.role == MemberRole::Follower && one.is_reachable && is_connected(one.member));
@@ -209,9 +209,8 @@ pub(super) async fn step_down_while_unfit(member: Arc<ClusterMember>) {
     }
 }
 
-/// Completes changes of several voters. The caller of a change makes both steps, unless it gives up or ends
-/// in between. Without the second one, writes would need majorities of the old and of the new voters for
-/// ever.
+/// Completes changes of several voters. The caller of a change makes both steps, unless it gives up or ends in between.
+/// Without the second one, writes would need quorums of both the old and the new voters forever.
 pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
     let mut previous = None;
     loop {
@@ -238,7 +237,7 @@ pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
             continue;
         }
         let members = member.raft.members();
-        // One that was lost before it could vote stays a learner.
+        // A member that was lost before it became a voter stays a learner.
         let mut learners = members.iter().filter(|(one, _)| one.role == MemberRole::Learner);
         let is_ready = |one: &MemberReport| one.is_reachable && member.raft.has_sent_state(one.member);
         let Some((learner, addresses)) = learners.find(|(one, _)| is_ready(one)) else {

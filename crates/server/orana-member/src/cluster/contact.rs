@@ -1,5 +1,6 @@
-//! Contact with the leader: tells it which leases were renewed here, and replaces it when its process has
-//! ended. If the contact is lost, clients must try other members in time, and writes are rejected.
+//! Keeps in contact with the leader: reports the leases that were renewed here, and starts an election when the
+//! leader's process has exited. If contact is lost, clients must move to other members in time, and writes are
+//! rejected.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,13 +16,13 @@ use crate::peer::{ConnectionEnd, ConnectionPurpose, LinkState, MemberId};
 use crate::proposer::forward_permit::ForwardPermit;
 use crate::raft::{Leadership, method};
 
-/// Time with quorum in which the members have written the commands that waited for it.
+/// How long members need, once quorum is restored, to write the commands that waited during the outage.
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
-/// Maximum time between two reports. After more, this member was paused, and the majority may have been lost.
+/// Maximum time between two reports. After more, this member was paused, and quorum may have been lost.
 const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
 /// Time without quorum after which writes are rejected. During an election, they wait.
 const MAX_ELECTION_TIME: Duration = Duration::from_secs(4);
-/// Time after which a follower that the leader does not reach counts as cut off. A new leader needs a moment.
+/// Time after which a follower that the leader does not reach counts as isolated. A new leader needs a moment.
 const MAX_UNREACHED_TIME: Duration = Duration::from_secs(2);
 
 /// What a follower tells the leader several times per second.
@@ -45,7 +46,7 @@ pub(super) struct RenewalResponse {
     pub(super) permit: Option<ForwardPermit>,
 }
 
-/// The time in which each report has found a quorum.
+/// The period during which every report has confirmed quorum.
 #[derive(Clone, Copy)]
 pub(super) struct QuorumContact {
     first: Instant,
@@ -126,7 +127,7 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
                 }
             }
             known @ Leadership::Other { leader, .. } => {
-                // A leader that does not answer must not delay the reports to its successor.
+                // An unresponsive leader must not delay the reports to its successor.
                 let response = tokio::select! {
                     response = member.report_to(leader, reported) => response,
                     () = member.wait_for_other_leader(known) => continue,
@@ -141,11 +142,11 @@ pub(super) async fn report_renewals(member: Arc<ClusterMember>, interval: Durati
         let has_quorum = response.quorum_age.is_some() && member.has_quorum();
         contact = has_quorum.then(|| QuorumContact::confirmed(contact, now));
         *member.quorum_contact.lock() = contact;
-        // The next report contains the leases of a failed one again. The same leader can return after a time
-        // in which this member knew none.
+        // The next report repeats the leases of a failed report. The same leader can return after a period in which
+        // this member knew of no leader.
         if let Some(age) = response.quorum_age {
             reported = now;
-            // The others can have elected a successor since the leader has last heard from them.
+            // The other members may have elected a successor since the leader last heard from them.
             let confirmed = now.checked_sub(age).unwrap_or(now);
             let deadlines = &member.replica.lease_deadlines;
             deadlines.withdraw_confirmations(&response.ended);
@@ -200,7 +201,7 @@ impl ClusterMember {
         response
     }
 
-    /// Whether the majority has been missing for longer than an election takes.
+    /// Whether quorum has been missing for longer than an election takes.
     pub(crate) fn has_lost_quorum(&self) -> bool {
         self.rejects_writes.load(Ordering::Relaxed) && !self.has_quorum()
     }
@@ -260,15 +261,15 @@ impl ClusterMember {
 
     /// Whether the other voters that are not known to be down are enough for a quorum.
     pub(crate) fn can_others_lead(&self) -> bool {
-        self.is_majority(|voter| voter != self.member && !self.links.is_down(voter))
+        self.is_quorum(|voter| voter != self.member && !self.links.is_down(voter))
     }
 
     /// False if too many voters are known to be down for an election.
     pub(crate) fn can_quorum_form(&self) -> bool {
-        self.is_majority(|voter| !self.links.is_down(voter))
+        self.is_quorum(|voter| !self.links.is_down(voter))
     }
 
-    fn is_majority(&self, counts: impl Fn(MemberId) -> bool) -> bool {
+    fn is_quorum(&self, counts: impl Fn(MemberId) -> bool) -> bool {
         let members = self.raft.members();
         let voters = || members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
         voters().filter(|(one, _)| counts(one.member)).count() > voters().count() / 2
@@ -301,7 +302,7 @@ pub(super) async fn replace_lost_leaders(member: Arc<ClusterMember>) {
         };
         tokio::select! {
             end = wait_for_process_end(link) => {
-                // A leader that stops in an orderly way has handed over before.
+                // A leader that shuts down gracefully has already transferred leadership.
                 if end.is_some_and(|end| end != ConnectionEnd::Goodbye) && !member.is_outvoted() {
                     tracing::warn!(%leader, "the leader process has exited: starting an election");
                     member.raft.replace_leader(leader).await;

@@ -183,7 +183,7 @@ impl ClusterMember {
             let response = match self.ask(address).await {
                 Ok((member, status)) => PeerResponse::Answered(member, status.phase),
                 Err(PeerError::Rejected(HandshakeRejection::Itself)) => PeerResponse::Itself,
-                // The caller names the address.
+                // The caller includes the address in its message.
                 Err(PeerError::Unreachable { reason, .. }) => PeerResponse::Missing(reason),
                 Err(error) => PeerResponse::Missing(error.to_string()),
             };
@@ -285,7 +285,7 @@ impl ClusterMember {
         };
         let connection = self.links.open_address(address).await;
         let connection = connection.map_err(ChangeError::Peer).map_err(failed)?;
-        // Before the call, because this member receives the log even if the response is lost.
+        // This precedes the call, because this member receives the log even if the response is lost.
         if let Some(cluster) = connection.peer().cluster {
             self.save_cluster(cluster)?;
             self.formation.lock().adopted = Some(cluster);

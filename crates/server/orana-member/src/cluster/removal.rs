@@ -1,5 +1,5 @@
-//! Learns that this member was removed from the cluster, or that the configured members form another one.
-//! It does not receive their writes then, so it must not serve clients.
+//! Detects that this member was removed from the cluster, or that the configured members form another cluster. In both
+//! cases this member no longer receives their writes, so it must not serve clients.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of successive checks that must have the same result. A member that has just joined is rejected until
 /// the others know it.
 const REQUIRED_CHECKS: usize = 3;
-/// A server that starts later than this one finds the conflict within this time, and ends.
+/// How long a conflict with another cluster is tolerated, so that the server that started later exits first.
 const OTHER_CLUSTER_GRACE: Duration = Duration::from_secs(10);
 
 impl ClusterMember {
@@ -79,8 +79,8 @@ impl ClusterMember {
             HandshakeRejection::Removed { member, since, .. } if member == self.member => since,
             // A previous version was started after the upgrade of all members.
             HandshakeRejection::LogFormat { readable, .. } if readable == self.links.hello().log_format => 0,
-            // The majority was lost for good, and a new cluster was made from the data of `other`. A stranger
-            // at a wrong address proves nothing.
+            // Quorum was lost for good, and a new cluster was created from the data of `other`. An unrelated member at
+            // a wrong address proves nothing.
             HandshakeRejection::Cluster { by, .. } if by == other && !self.has_quorum() => u64::MAX,
             _ => return None,
         };
@@ -118,7 +118,7 @@ impl ClusterMember {
         {
             tracing::warn!(%error, "cannot save that this member was removed; it will ask the others after a restart");
         }
-        // The first reason stays.
+        // Keep the first reason.
         let _ = self.removal.set(rejection);
         self.replica.lease_deadlines.disconnect_all();
         self.links.set_members(&BTreeMap::new());

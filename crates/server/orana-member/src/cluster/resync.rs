@@ -49,7 +49,8 @@ impl ClusterMember {
     }
 
     pub(super) async fn accept_resync(&self) -> Result<(), ChangeError> {
-        // The claim comes before the questions, so that of two members that ask at once, at least one sees the other's.
+        // Claim first and ask the others afterward. If two members do this at once, at least one sees the other's
+        // claim.
         let claim = self.resync_claims.claim();
         let mut voters = self.raft.members();
         voters.retain(|(one, _)| one.role != MemberRole::Learner);
@@ -62,13 +63,13 @@ impl ClusterMember {
         if healthy.count() <= voters.len() / 2 {
             return Err(ChangeError::NeededForQuorum(self.member));
         }
-        // With an empty disk, it would found a new cluster.
+        // With an empty disk, this member would form a new cluster.
         if !self.is_configured_to_join {
             return Err(ChangeError::CannotRejoin(self.member));
         }
         block_in_place(|| self.raft.store()?.mark_for_resync()).map_err(CallError::storage)?;
         tracing::warn!("an operator has requested a resync: this member restarts and fetches the state of the cluster");
-        // It lasts until the process restarts.
+        // The claim lasts until the process restarts.
         std::mem::forget(claim);
         self.resync_requested.notify_one();
         Ok(())

@@ -23,7 +23,7 @@ const MIN_GRACE_PERIOD: Duration = Duration::from_millis(2500);
 /// Leaves a client enough time to detect the disconnect and reconnect within 15 s.
 const MAX_GRACE_PERIOD: Duration = Duration::from_secs(10);
 const GRACE_PERIOD_WITHOUT_LEASE: Duration = Duration::from_secs(5);
-/// How long a client is served after it has come back for the first and the second time. Later stays double.
+/// How long a client is served after it has come back for the first and the second time. After that, the time doubles.
 const MIN_BACKOFF: Duration = Duration::from_secs(5);
 const MAX_BACKOFF: Duration = Duration::from_mins(4);
 /// How long a shed client is remembered, which is long enough for it to try all other members.
@@ -328,14 +328,14 @@ mod tests {
         let at = |seconds| start + Duration::from_secs(seconds);
         let connections = Arc::<ConnectionTracker>::default();
         let mut second = 0;
-        for shortest_stay in [5, 5, 5, 10, 20, 40, 80, 160, 240, 240] {
+        for backoff in [5, 5, 5, 10, 20, 40, 80, 160, 240, 240] {
             let arrived = second;
             let _connection = begin(&connections, "a", at(arrived));
             while connections.shed(start, at(second)) == 0 {
                 second += 1;
             }
-            let stay = second - arrived;
-            assert!((shortest_stay..=shortest_stay * 3 / 2 + 1).contains(&stay), "{stay} s");
+            let served = second - arrived;
+            assert!((backoff..=backoff * 3 / 2 + 1).contains(&served), "{served} s");
         }
 
         let _connection = begin(&connections, "a", at(second));

@@ -1,5 +1,5 @@
-//! Decides which time a member goes by: the one on which the system clocks of a quorum agree, once they have agreed on it
-//! for a while. A single member is its own quorum. Callers pass in the current time.
+//! Decides which time a member uses: the time on which the system clocks of a quorum have agreed for a while. A single
+//! member is its own quorum. Callers pass in the current time.
 
 use std::time::{Duration, Instant};
 

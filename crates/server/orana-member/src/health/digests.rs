@@ -134,7 +134,7 @@ pub(super) fn judge(
     if is_one_build && compared.iter().any(|one| has_quorum(one.digest)) {
         return Some(StateCheck::Outvoted);
     }
-    // The loss of a witness does not acquit a member.
+    // A member stays marked as diverged even if a member that disagreed with it has become unreachable.
     let differs = compared.iter().any(|one| one.digest != own.digest);
     (differs && previous != StateCheck::Outvoted).then_some(StateCheck::Disputed)
 }

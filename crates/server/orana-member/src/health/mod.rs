@@ -124,7 +124,7 @@ impl HealthMonitor {
         };
         *self.cluster.health.lock() = status;
         log_changes(previous, status);
-        // Without any leader, an outvoted member may be the only one with the whole log. It hands over at once.
+        // Without a leader, a diverged member may be the only one with the whole log. It hands over leadership at once.
         self.raft
             .set_may_campaign(state_check != StateCheck::Outvoted || self.cluster.has_lost_quorum());
     }

@@ -21,7 +21,7 @@ pub struct LeaseDeadline {
     unhealthy_after_ms: AtomicU32,
     /// Whether the state says that it is.
     has_missed_heartbeats: AtomicBool,
-    /// Whether the state says that the expiry is held back. `renewed_ms` is the start of that time then.
+    /// Whether self-preservation keeps the lease, according to the state. `renewed_ms` is the start of that time then.
     is_suspect: AtomicBool,
     /// Whether the state says that the client has lost its connection.
     is_disconnected: AtomicBool,

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  expired ─┬─ alone, or enough instances remain ─▶ Expire
-//!           └─ otherwise ─▶ Preserve ─▶ suspect ─┬─ the hold is over, or no list needs it ─▶ Expire
+//!           └─ otherwise ─▶ Preserve ─▶ suspect ─┬─ self-preservation ends, or no list needs it ─▶ Expire
 //!  lost connection ──────────────────────────────┴─ some lists have enough others ─▶ Hide
 //! ```
 
@@ -52,7 +52,7 @@ impl LeaseExpiry {
             block_in_place(|| self.review_suspicions(proposer, term, now));
             self.next_review = now + started.elapsed() * REVIEW_PAUSE_FACTOR;
         }
-        // All members show the instances of a silent client as unhealthy, and list those of a returned one.
+        // All members show a client's instances as unhealthy when it misses heartbeats, and list them when it returns.
         for (lease, has_missed_heartbeats) in proposer.replica().lease_deadlines.changed_silences(now) {
             let action = CommandAction::ReportHeartbeatStatus {
                 lease,

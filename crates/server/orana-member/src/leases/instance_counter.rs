@@ -1,5 +1,5 @@
-//! The rule for removals on suspicion: instances leave a list only while enough instances of their service remain.
-//! This file reads no clock.
+//! The self-preservation threshold: instances that are only suspected to be dead leave a list only while enough
+//! instances of their service remain. This file reads no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,10 +9,10 @@ use orana_state::{LeaseId, ProviderEntry, ServiceDirectory, State, SuspicionCaus
 
 use crate::leases::mass_expiry::LateLease;
 
-/// An episode ends when no instance of its service has been in doubt for this time.
+/// A service's loss window closes once none of its instances has been suspect for this long.
 const LOSS_WINDOW_GAP: Duration = Duration::from_secs(60);
 
-/// The services that have instances in doubt, or had some lately.
+/// The services that have suspect instances, or had some recently.
 pub(crate) struct ServiceLossWindows {
     min_remaining_percent: usize,
     lost_connection_grace: Duration,
@@ -21,7 +21,7 @@ pub(crate) struct ServiceLossWindows {
 
 #[derive(Clone, Copy, Default)]
 struct LossWindow {
-    /// The number of instances before it. The state forgets those that were removed.
+    /// The number of instances before the window opened, which the state no longer knows once some are removed.
     instances: usize,
     seen_at: Timestamp,
 }
@@ -30,8 +30,8 @@ struct LossWindow {
 pub(crate) struct InstanceCounter<'c> {
     loss_windows: &'c mut ServiceLossWindows,
     state: &'c State,
-    /// When the client of each lease in doubt has probably ended.
-    doubts: BTreeMap<LeaseId, Timestamp>,
+    /// For each late or suspect lease, the time at which its client probably exited.
+    suspect_since: BTreeMap<LeaseId, Timestamp>,
     /// For each counted directory, the leases whose entries must stay in it.
     needed: BTreeMap<ServiceDirectory, BTreeSet<LeaseId>>,
     now: Timestamp,
@@ -39,28 +39,28 @@ pub(crate) struct InstanceCounter<'c> {
 
 /// The lists that contain the providers of one lease.
 pub(crate) struct RemovalDecision {
-    /// Those with enough other instances.
+    /// The lists that have enough other instances.
     pub(crate) removable: Vec<ServiceDirectory>,
-    /// Whether there is any other.
+    /// Whether any other list still needs these providers.
     pub(crate) is_needed: bool,
 }
 
 /// The instances of one service.
 #[derive(Debug, PartialEq)]
 struct InstanceCount {
-    /// Before the first one came into doubt.
+    /// The number of instances before the first one became suspect.
     before: usize,
     remaining: usize,
 }
 
-/// `None` if no instance is in doubt.
-fn count_instances(entries: &[ProviderEntry], doubts: &BTreeMap<LeaseId, Timestamp>) -> Option<InstanceCount> {
-    let doubt = |entry: &ProviderEntry| doubts.get(&entry.lease?).copied();
-    let start = entries.iter().filter_map(doubt).min()?;
+/// `None` if no instance is suspect.
+fn count_instances(entries: &[ProviderEntry], suspect_since: &BTreeMap<LeaseId, Timestamp>) -> Option<InstanceCount> {
+    let suspected_at = |entry: &ProviderEntry| suspect_since.get(&entry.lease?).copied();
+    let start = entries.iter().filter_map(suspected_at).min()?;
     let mut before = BTreeSet::new();
     let mut remaining = BTreeSet::new();
     for entry in entries {
-        let is_unconfirmed = doubt(entry).is_some();
+        let is_unconfirmed = suspected_at(entry).is_some();
         if is_unconfirmed || entry.registered_at <= start {
             before.insert(&entry.instance);
         }
@@ -98,11 +98,11 @@ impl ServiceLossWindows {
     ) -> InstanceCounter<'c> {
         self.loss_windows
             .retain(|_, loss_window| now - loss_window.seen_at < LOSS_WINDOW_GAP);
-        let mut doubts = BTreeMap::new();
+        let mut suspect_since = BTreeMap::new();
         for lease in late {
             let silence = Duration::from_millis(u64::try_from(clock_ms - lease.renewed_ms).unwrap_or(0));
             let end = now - silence + Duration::from_millis(u64::from(lease.period_ms));
-            doubts.insert(lease.id, end - unhealthy_after(lease.period_ms));
+            suspect_since.insert(lease.id, end - unhealthy_after(lease.period_ms));
         }
         for (id, suspicion) in state.suspicions() {
             let delay = match suspicion.cause {
@@ -111,12 +111,12 @@ impl ServiceLossWindows {
                     .map_or(Duration::ZERO, |lease| unhealthy_after(lease.period_ms)),
                 SuspicionCause::LostConnection => self.lost_connection_grace,
             };
-            doubts.insert(id, suspicion.since - delay);
+            suspect_since.insert(id, suspicion.since - delay);
         }
         InstanceCounter {
             loss_windows: self,
             state,
-            doubts,
+            suspect_since,
             needed: BTreeMap::new(),
             now,
         }
@@ -143,7 +143,8 @@ impl InstanceCounter<'_> {
         decision
     }
 
-    /// Returns the leases of the services with too few instances. Nothing says which of them work, so all stay.
+    /// Returns the leases of the services with too few instances. There is no way to tell which of those instances
+    /// still work, so all of them stay listed.
     fn count(&mut self, directory: &ServiceDirectory) -> BTreeSet<LeaseId> {
         let mut services: BTreeMap<_, Vec<ProviderEntry>> = BTreeMap::new();
         for entry in self.state.provider_entries(directory) {
@@ -151,7 +152,7 @@ impl InstanceCounter<'_> {
         }
         let mut needed = BTreeSet::new();
         for (service, entries) in services {
-            let Some(count) = count_instances(&entries, &self.doubts) else {
+            let Some(count) = count_instances(&entries, &self.suspect_since) else {
                 continue;
             };
             let loss_window = self

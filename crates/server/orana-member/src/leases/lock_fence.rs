@@ -1,16 +1,16 @@
 //! Keeps a lock from having two holders.
 //!
-//! A ZooKeeper client believes that it has its locks as long as a member answers it. The leader ends its session
-//! one period after the last renewal that it has received. So a member may answer such a client only while it
-//! knows that the leader receives the renewals:
+//! A ZooKeeper client believes that it holds its locks as long as a member responds to it. The leader expires the
+//! session one period after the last renewal that it received. So a member may serve such a client only while it knows
+//! that the leader receives the renewals:
 //!
 //! ```text
-//!  the claim is committed, or a leader with a majority answers a report ─▶ confirmed for a third of the period
-//!  it lapses, or the leader says that it has ended the session ─▶ the connection closes ─▶ only a committed claim resumes the session
+//!  the claim is committed, or a leader with quorum acknowledges a report ─▶ confirmed for a third of the period
+//!  confirmation expires, or the session has ended ─▶ the connection closes ─▶ only a committed claim resumes it
 //! ```
 //!
-//! A client renews in each third of the period, so it is disconnected a third before another one can get its
-//! lock. A session that owns only registrations, or nothing, needs no confirmation and keeps reading.
+//! A client renews once in every third of the period, so it is disconnected a third of a period before another client
+//! can get its lock. A session that owns only registrations, or nothing, needs no confirmation and can keep reading.
 
 use std::time::Instant;
 

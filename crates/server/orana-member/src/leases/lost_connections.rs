@@ -1,11 +1,13 @@
-//! Decides whether a closed connection shows that its client has exited. It does not if this member may be the cause, or
-//! if many connections have closed together, as they do when a proxy restarts. This file reads no clock.
+//! Decides whether a closed connection means that its client has exited. That is not assumed if this member may be the
+//! cause, or if many connections closed together, as they do when a proxy restarts. This file reads no clock.
 //!
 //! | verdict | a lease that its client can resume | the lease of a Nacos connection |
 //! |---|---|---|
 //! | the client has exited | its providers may be hidden | revoked |
-//! | unclear | one of the others, a few seconds later: the client has exited if the proxy still works at another member | the same |
-//! | the client will reconnect | ends with its period | revoked after the reconnect window |
+//! | the client will reconnect | expires after its period | revoked after the reconnect window |
+//!
+//! An unclear loss is judged again a few seconds later: the client has exited if its proxy still has open connections
+//! to another member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -19,7 +21,7 @@ use crate::cluster::shedding::ConnectionTracker;
 use crate::leases::{LeaseDeadlines, LeaseHolder};
 use crate::runtime::panic_policy::Mutex;
 
-/// Fewer connections may be all clients of a small installation.
+/// The fewest lost connections that count as a mass loss. Fewer could be all clients of a small installation.
 const MIN_MASS_LOSS: usize = 10;
 /// After a pause, the member needs this time to notice the connections that were closed during it.
 const AFTERMATH: Duration = Duration::from_secs(1);
@@ -103,7 +105,7 @@ enum Stage {
     /// Waits for evidence from the other members.
     Unclear,
     AbandonedAt(Instant),
-    /// It only counts as evidence for the others.
+    /// The loss has been judged, and only serves as evidence for other losses.
     Settled,
 }
 

@@ -1,6 +1,6 @@
-//! Decides whether an expired lease is part of a mass expiry. If many clients fall silent within one renewal
-//! interval, the network is the likely cause, and their instances may still work. `instance_counter.rs` decides which of them
-//! stay. This file reads no clock.
+//! Decides whether an expired lease is part of a mass expiry, which triggers self-preservation. If many clients miss
+//! heartbeats within one renewal interval, the network is the likely cause, and their instances may still work.
+//! `instance_counter.rs` decides which of them stay. This file reads no clock.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,16 +11,14 @@ use orana_state::{LeaseId, RegistrationRef, State};
 /// a window of its own.
 const MAX_WINDOWS: usize = 32;
 
-/// When an expiry is held back, and for how long.
+/// When self-preservation starts, and how long it lasts.
 #[derive(Clone, Debug)]
 pub struct MassExpiryConfig {
-    /// Minimum number of silent clients.
+    /// The minimum number of clients that must miss heartbeats together.
     pub min_clients: usize,
     /// Instances leave a list on suspicion only while this percentage of the instances of their service remains.
     pub min_remaining_percent: usize,
-    /// The time within which the clients fell silent. Zero means the renewal interval of the clients.
-    pub interval: Duration,
-    /// How long registrations stay after the end of their lease. Zero holds back nothing.
+    /// How long registrations stay after the end of their lease. Zero disables self-preservation.
     pub hold: Duration,
     /// Reads the record of a registration that has a lease of its own.
     pub describe_client: fn(&RegistrationRef<'_>) -> Option<ClientDescription>,
@@ -68,7 +66,6 @@ impl Default for MassExpiryConfig {
         MassExpiryConfig {
             min_clients: 5,
             min_remaining_percent: 50,
-            interval: Duration::ZERO,
             hold: Duration::from_secs(600),
             describe_client: |_| None,
         }
@@ -76,7 +73,7 @@ impl Default for MassExpiryConfig {
 }
 
 impl OutageWindow {
-    /// Whether a client has fallen silent in this outage. The window is wider than the one that has found the
+    /// Whether a client stopped renewing during this outage. The window is wider than the one that has found the
     /// outage, because renewals arrive with delays.
     fn covers(self, client: OutageWindow) -> bool {
         let start = self.start_ms - client.interval_ms;
@@ -92,7 +89,7 @@ impl MassExpiryDetector {
         }
     }
 
-    /// The leases among `expired` (sorted) whose clients missed heartbeats at the same time with others. `late` is
+    /// The leases among `expired` (sorted) whose clients missed heartbeats together with other clients. `late` is
     /// sorted by the last renewal.
     pub(crate) fn select(
         &mut self,
@@ -129,7 +126,7 @@ impl MassExpiryDetector {
         self.outages.iter().any(|outage| outage.covers(window))
     }
 
-    /// Whether enough clients with registrations fell silent during the window.
+    /// Whether enough clients with registrations stopped renewing during the window.
     fn is_outage(&self, state: &State, window: OutageWindow, late: &[LateLease]) -> bool {
         let during = window.start_ms..=window.start_ms + window.interval_ms;
         let mut clients = BTreeSet::new();
@@ -146,8 +143,8 @@ impl MassExpiryDetector {
 
     /// One renewal interval, from the last renewal of the lease.
     fn window(&self, state: &State, lease: &LateLease) -> OutageWindow {
-        let configured = Some(self.config.interval).filter(|interval| !interval.is_zero());
-        let named = configured.or_else(|| self.describe(state, lease.id)?.renewal_interval);
+        let client = self.describe(state, lease.id);
+        let named = client.and_then(|client| client.renewal_interval);
         let period = Duration::from_millis(lease.period_ms.into());
         OutageWindow {
             start_ms: lease.renewed_ms,
@@ -176,7 +173,7 @@ mod tests {
 
     const PERIOD_MS: u32 = 15_000;
 
-    /// Service, process, and the time of the last renewal if the client has fallen silent.
+    /// Service, process, and the time of the last renewal if the client has stopped renewing.
     type TestInstance = (usize, usize, Option<i64>);
 
     /// Lets the silent instances expire in turn, and counts those of a mass expiry.
@@ -221,7 +218,7 @@ mod tests {
         held.sum()
     }
 
-    /// One service, whose first clients fall silent `gap_ms` apart.
+    /// One service, whose first clients stop renewing `gap_ms` apart.
     fn service(clients: usize, silent: usize, gap_ms: i64) -> impl Iterator<Item = TestInstance> {
         (0..clients).map(move |index| (0, index, (index < silent).then_some(index as i64 * gap_ms)))
     }

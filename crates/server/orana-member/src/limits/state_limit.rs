@@ -1,19 +1,24 @@
-//! Keeps the state within the memory of the process. When it is full, growth is rejected; deletions, renewals and reads
-//! go on. What applications need to register has a reserve above the limit.
+//! Keeps the state within the memory of the process. When the state is full, growth is rejected, while deletions,
+//! renewals and reads continue. The writes that applications need in order to register have a reserve above the limit.
 //!
 //! ```text
-//!  80 %  a warning      90 %  the versions of deleted configurations go
+//!  80 %  a warning      90 %  the versions of deleted configs are dropped
 //!  100 % data    110 % Dubbo's directories    120 % instances, locks    125 % sessions    130 % drains, accounts
 //! ```
+//!
+//! From 80 % on, an account may take only a share of the space that is left, so that it cannot lock the others out. The
+//! state keeps the [ledger](State::charged_bytes) for this.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_core::NamespaceId;
-use orana_state::growth::{Growth, GrowthKind};
-use orana_state::{Command, CommandAction, State};
+use orana_state::audit::describe_client;
+use orana_state::growth::{Growth, GrowthKind, namespace_of_config};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::{Area, Command, CommandAction, State};
 
 use crate::error::MemberError;
 use crate::proposer::Proposer;
@@ -24,6 +29,8 @@ use crate::runtime::panic_policy::Mutex;
 
 const WARNING_PERCENT: u64 = 80;
 const CLEANUP_PERCENT: u64 = 90;
+/// The versions of deleted configs that survive a cleanup. All namespaces get an equal part.
+const GUARANTEED_HISTORY_PERCENT: u64 = 2;
 const MIN_REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause after a review is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 19;
@@ -82,6 +89,25 @@ impl StateUsage {
     }
 }
 
+/// A command that asks for memory. All amounts are in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Demand {
+    /// The size of the state, including the commands that are on their way.
+    pub(crate) used: u64,
+    /// What the command's account has added above the threshold. `None` without an account.
+    pub(crate) charged: Option<u64>,
+    /// What the command adds.
+    pub(crate) bytes: u64,
+}
+
+/// How far one kind of growth may take the state, in percent of the limit.
+struct Ceiling {
+    of_all: u64,
+    /// If a single account causes all the growth. Each of these is below 100, so whatever one account stores, the others
+    /// can still write every kind of data.
+    of_one_account: u64,
+}
+
 pub(crate) struct StateGuard {
     limits: StateLimits,
     /// The last measurement of each namespace, and what this member has admitted since.
@@ -96,14 +122,36 @@ fn percent_of(limit: u64, percent: u64) -> u64 {
     (limit / 100).saturating_mul(percent)
 }
 
+fn ceiling(kind: GrowthKind) -> Ceiling {
+    let (of_all, of_one_account) = match kind {
+        GrowthKind::Data => (100, 90),
+        GrowthKind::Directory => (110, 93),
+        GrowthKind::Leased => (120, 96),
+        GrowthKind::Session => (125, 97),
+        GrowthKind::Control => (130, 98),
+    };
+    Ceiling { of_all, of_one_account }
+}
+
 fn allowed_bytes(limit: u64, kind: GrowthKind) -> u64 {
     match kind {
         GrowthKind::Data => limit,
-        GrowthKind::Directory => percent_of(limit, 110),
-        GrowthKind::Leased => percent_of(limit, 120),
-        GrowthKind::Session => percent_of(limit, 125),
-        GrowthKind::Control => percent_of(limit, 130),
+        _ => percent_of(limit, ceiling(kind).of_all),
     }
+}
+
+/// Whether an account's growth stays within a fixed multiple of the space that would be left, like the dynamic thresholds
+/// of a shared switch buffer. The multiple is the one that stops a single account at [`Ceiling::of_one_account`].
+fn is_within_share(limit: u64, kind: GrowthKind, demand: Demand) -> bool {
+    let Some(charged) = demand.charged else {
+        return true;
+    };
+    let after = demand.used + demand.bytes;
+    let added = (charged + demand.bytes).min(after.saturating_sub(percent_of(limit, WARNING_PERCENT)));
+    let left = allowed_bytes(limit, kind).saturating_sub(after);
+    let Ceiling { of_all, of_one_account } = ceiling(kind);
+    u128::from(added) * u128::from(of_all - of_one_account)
+        <= u128::from(left) * u128::from(of_one_account - WARNING_PERCENT)
 }
 
 impl StateGuard {
@@ -123,18 +171,19 @@ impl StateGuard {
 
     /// Whether every command fits that brings the state to this size.
     pub(crate) fn has_room(&self, bytes: u64) -> bool {
-        bytes <= self.limits.max_bytes && self.limits.namespace_quotas.is_empty()
+        bytes <= percent_of(self.limits.max_bytes, WARNING_PERCENT) && self.limits.namespace_quotas.is_empty()
     }
 
-    /// Decides about a command of `bytes` for a state of `used` bytes.
-    pub(crate) fn admit(&self, growth: Growth<'_>, used: u64, bytes: u64) -> Result<(), MemberError> {
+    /// Decides whether a command fits into the state, the share of its account, and the quota of its namespace.
+    pub(crate) fn admit(&self, growth: Growth<'_>, demand: Demand) -> Result<(), MemberError> {
         let limit = self.limits.max_bytes;
+        let Demand { used, bytes, charged } = demand;
         if used + bytes > allowed_bytes(limit, growth.kind) {
-            let error = MemberError::StateFull { used, limit };
-            if !self.has_rejected.swap(true, Ordering::Relaxed) {
-                tracing::error!("{error}");
-            }
-            return Err(error);
+            return Err(MemberError::StateFull { used, limit });
+        }
+        if !is_within_share(limit, growth.kind, demand) {
+            let added = charged.unwrap_or(0);
+            return Err(MemberError::AccountShareExceeded { added });
         }
         let Some(namespace) = growth.namespace else {
             return Ok(());
@@ -150,6 +199,24 @@ impl StateGuard {
         }
         sizes.insert(NamespaceId::from_stored(namespace), used + bytes);
         Ok(())
+    }
+
+    /// Logs the first rejection since the state became nearly full.
+    pub(crate) fn log_rejection(&self, error: &MemberError, command: &Command) {
+        if !matches!(error, MemberError::QuotaExceeded { .. }) && !self.has_rejected.swap(true, Ordering::Relaxed) {
+            let [account, _, client] = describe_client(&command.identities);
+            tracing::error!(account, client, "{error}");
+        }
+    }
+
+    /// At the leader: tells the state from which size on it has to charge growth to accounts.
+    pub(crate) fn announce_threshold(&self, proposer: &Proposer) {
+        let threshold = percent_of(self.limits.max_bytes, WARNING_PERCENT);
+        let known = proposer.replica().state.read().pressure_threshold();
+        if known != Some(threshold) && (known.is_some() || self.limits.max_bytes < u64::MAX) {
+            let command = Command::of_server(CommandAction::SetPressureThreshold(threshold));
+            proposer.submit(command, 256, Arc::new(IgnoreOutcome), 0);
+        }
     }
 
     /// Warns, measures the namespaces, and at the leader frees memory.
@@ -185,7 +252,7 @@ impl StateGuard {
                 *self.namespace_bytes.lock() = measured;
             }
             if must_free {
-                forget_deleted_configs(proposer, &state, used - percent_of(limit, WARNING_PERCENT));
+                forget_deleted_configs(proposer, &state, used - percent_of(limit, WARNING_PERCENT), limit);
             }
         });
         let pause = MIN_REVIEW_INTERVAL.max(now.elapsed() * REVIEW_PAUSE_FACTOR);
@@ -193,15 +260,55 @@ impl StateGuard {
     }
 }
 
-/// Otherwise the deletion of a configuration would free nothing. The largest histories go first.
-fn forget_deleted_configs(proposer: &Proposer, state: &State, wanted_bytes: u64) {
-    let mut texts: Vec<_> = state.deleted_configs().collect();
-    texts.sort_unstable_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+/// The versions of one deleted config.
+struct DeletedHistory<'s> {
+    namespace: &'s str,
+    bytes: u64,
+}
+
+/// Returns the positions of the histories to remove, the largest first. A namespace keeps `guaranteed(namespace)` bytes, so
+/// that an account cannot erase the history of another team by filling the state.
+fn choose_histories(
+    histories: &[DeletedHistory<'_>],
+    wanted_bytes: u64,
+    guaranteed: impl Fn(&str) -> u64,
+) -> Vec<usize> {
+    let mut remaining: BTreeMap<&str, u64> = BTreeMap::new();
+    for history in histories {
+        *remaining.entry(history.namespace).or_default() += history.bytes;
+    }
+    let mut positions = Vec::from_iter(0..histories.len());
+    positions.sort_by_key(|position| std::cmp::Reverse(histories[*position].bytes));
     let mut freed = 0;
-    for (path, bytes) in texts.into_iter().take(MAX_FORGOTTEN_PER_REVIEW) {
-        if freed >= wanted_bytes {
-            break;
+    positions.retain(|position| {
+        let DeletedHistory { namespace, bytes } = histories[*position];
+        let of_namespace = remaining.entry(namespace).or_default();
+        let is_removed = freed < wanted_bytes && *of_namespace > guaranteed(namespace);
+        if is_removed {
+            *of_namespace -= bytes;
+            freed += bytes;
         }
+        is_removed
+    });
+    positions.truncate(MAX_FORGOTTEN_PER_REVIEW);
+    positions
+}
+
+/// Otherwise the deletion of a configuration would free nothing.
+fn forget_deleted_configs(proposer: &Proposer, state: &State, wanted_bytes: u64, limit: u64) {
+    let deleted = Vec::from_iter(state.deleted_configs());
+    let histories = Vec::from_iter(deleted.iter().map(|(path, bytes)| DeletedHistory {
+        namespace: namespace_of_config(path),
+        bytes: *bytes,
+    }));
+    // A client can write to a namespace that nobody has created, so those get no share.
+    let mut created = BTreeSet::from_iter(state.record_names(Area::Namespaces, &[]));
+    created.insert(PUBLIC_NAMESPACE);
+    let share = percent_of(limit, GUARANTEED_HISTORY_PERCENT) / created.len() as u64;
+    let guaranteed = |namespace: &str| if created.contains(namespace) { share } else { 0 };
+    let mut freed = 0;
+    for position in choose_histories(&histories, wanted_bytes, guaranteed) {
+        let (path, bytes) = deleted[position];
         freed += bytes;
         let command = Command::of_server(CommandAction::ForgetDeletedConfig(path.into()));
         proposer.submit(command, 256 + path.len(), Arc::new(IgnoreOutcome), 0);
@@ -225,6 +332,45 @@ mod tests {
         }
     }
 
+    fn anonymous(used: u64, bytes: u64) -> Demand {
+        Demand {
+            used,
+            charged: None,
+            bytes,
+        }
+    }
+
+    /// Lets one account after the other write until it is rejected. Returns the size of the state after each, in percent.
+    fn fill(kinds: &[GrowthKind]) -> Vec<u64> {
+        let limits = StateLimits {
+            max_bytes: 100_000,
+            ..StateLimits::default()
+        };
+        let guard = StateGuard::new(limits, Instant::now());
+        let mut used = 80_000;
+        let mut fill_one = |kind: &GrowthKind| {
+            let start = used;
+            let demand = |used| Demand {
+                charged: Some(used - start),
+                ..anonymous(used, 10)
+            };
+            while guard.admit(growth(*kind, "a"), demand(used)).is_ok() {
+                used += 10;
+            }
+            used / 1_000
+        };
+        kinds.iter().map(&mut fill_one).collect()
+    }
+
+    #[test]
+    fn an_account_can_use_nearly_everything_but_leaves_room_for_the_next() {
+        use GrowthKind::{Control, Data, Directory, Leased};
+        assert_eq!(fill(&[Data, Data, Data]), [90, 95, 97]);
+        assert_eq!(fill(&[Leased, Data, Directory]), [96, 98, 103]);
+        assert_eq!(fill(&[Control, Data, Leased]), [98, 99, 107]);
+        assert_eq!(fill(&[Leased, Leased, Directory, Leased]), [96, 105, 107, 112]);
+    }
+
     #[test]
     fn what_applications_need_has_a_reserve() {
         let limits = StateLimits {
@@ -240,12 +386,30 @@ mod tests {
             (GrowthKind::Control, 1300),
         ] {
             assert!(
-                guard.admit(growth(kind, "a"), last_admitted - 10, 10).is_ok(),
+                guard
+                    .admit(growth(kind, "a"), anonymous(last_admitted - 10, 10))
+                    .is_ok(),
                 "{kind:?}"
             );
             assert!(
-                guard.admit(growth(kind, "a"), last_admitted - 10, 11).is_err(),
+                guard
+                    .admit(growth(kind, "a"), anonymous(last_admitted - 10, 11))
+                    .is_err(),
                 "{kind:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_cleanup_leaves_each_namespace_its_share_of_history() {
+        let histories = [("prod", 80), ("dev", 70), ("dev", 60), ("dev", 50), ("ad-hoc", 10)];
+        let histories = histories.map(|(namespace, bytes)| DeletedHistory { namespace, bytes });
+        let guaranteed = |namespace: &str| if namespace == "ad-hoc" { 0 } else { 100 };
+        for (wanted_bytes, expected) in [(0, &[][..]), (1, &[1]), (1_000, &[1, 2, 4])] {
+            assert_eq!(
+                choose_histories(&histories, wanted_bytes, guaranteed),
+                expected,
+                "{wanted_bytes}"
             );
         }
     }
@@ -261,8 +425,26 @@ mod tests {
         };
         let guard = StateGuard::new(limits, Instant::now());
         for (namespace, admitted) in [("dev", 2), ("test", 4), ("public", 4)] {
-            let writes = (0..10).filter(|_| guard.admit(growth(GrowthKind::Data, namespace), 0, 50).is_ok());
+            let writes = (0..10).filter(|_| {
+                guard
+                    .admit(growth(GrowthKind::Data, namespace), anonymous(0, 50))
+                    .is_ok()
+            });
             assert_eq!(writes.count(), admitted, "{namespace}");
+        }
+    }
+
+    #[test]
+    fn the_worst_single_account_leaves_the_room_that_the_threat_model_states() {
+        const LIMIT: u64 = 100_000_000;
+        let used = percent_of(LIMIT, ceiling(GrowthKind::Control).of_one_account);
+        for (kind, percent) in [(GrowthKind::Data, 1), (GrowthKind::Leased, 8)] {
+            let demand = Demand {
+                used,
+                charged: Some(0),
+                bytes: percent_of(LIMIT, percent),
+            };
+            assert!(is_within_share(LIMIT, kind, demand), "{kind:?}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The memory for the watches and subscriptions of all protocol adapters, and each client's share of it.
 //!
-//! An address gets only a part of what the other addresses leave. Many applications can share an address, so a
-//! connection with few subscriptions may go on when one with many is rejected.
+//! An address gets only a part of what the other addresses leave free. Many applications can share an address, so a
+//! connection with few subscriptions may still add more when a connection with many is rejected.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};

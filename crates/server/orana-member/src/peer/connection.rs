@@ -221,11 +221,6 @@ impl PeerConnection {
             _ => ConnectionEnd::Dropped,
         }
     }
-
-    /// Whether the connection has ended.
-    pub fn is_ended(&self) -> bool {
-        self.task.is_finished() || self.ended.borrow().is_some()
-    }
 }
 
 impl Drop for PeerConnection {

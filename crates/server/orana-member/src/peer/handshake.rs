@@ -9,7 +9,7 @@ use crate::obsolete_format::EXPORT_AND_IMPORT;
 
 /// Version of the peer protocol. Members of different versions reject each other, so changing it rules out a rolling
 /// upgrade. Keep the layouts of [`PeerHello`] and [`HandshakeRejection::Protocol`], so that both sides can report why.
-pub const PROTOCOL_VERSION: u16 = 9;
+pub const PROTOCOL_VERSION: u16 = 11;
 
 /// Identifies a member. Random, on its disk, and never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,7 +31,7 @@ pub enum ConnectionPurpose {
     Snapshot,
 }
 
-/// The statement of a member about itself.
+/// The handshake message, in which a member identifies itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerHello {
     /// [`PROTOCOL_VERSION`] of the member.
@@ -46,7 +46,7 @@ pub struct PeerHello {
     pub member: MemberId,
     /// A random number, drawn at each start of the member.
     pub incarnation: u64,
-    /// Version of the program, for people.
+    /// The version of the binary, for display only.
     pub binary_version: String,
     /// `None` in the answer to a hello.
     pub purpose: Option<ConnectionPurpose>,
@@ -117,7 +117,7 @@ impl HandshakeRejection {
 }
 
 impl PeerHello {
-    /// Checks the statement of another member.
+    /// Checks the handshake message of another member.
     ///
     /// # Errors
     /// The reason to refuse the connection.

@@ -90,7 +90,7 @@ impl PeerLinks {
         }
     }
 
-    /// The statement of this member about itself.
+    /// This member's handshake message.
     pub fn hello(&self) -> PeerHello {
         self.shared.hello.borrow().clone()
     }
@@ -252,14 +252,14 @@ impl MemberLinks {
     }
 }
 
-/// Repeats the statement of this member about itself regularly, and at once if it has changed. A member that
-/// was removed before the others knew its cluster learns it in this way, because they close the connection.
+/// Repeats this member's handshake regularly, and at once if it has changed. A member that was removed before the
+/// others knew its cluster learns it in this way, because they close the connection.
 ///
 /// Returns when the other member no longer responds. The system keeps a connection to a host that has lost
 /// its power for a quarter of an hour.
 async fn renew_handshakes(connection: &PeerConnection, mut hello: watch::Receiver<PeerHello>) {
     loop {
-        // Usually the time passes without a change.
+        // Usually the wait times out without a change.
         let _ = tokio::time::timeout(PROBE_INTERVAL, hello.changed()).await;
         let current = hello.borrow_and_update().clone();
         if let Err(PeerError::TimedOut(_)) = connection.renew_hello(&current, MAX_IDLE_TIME).await {
@@ -295,7 +295,7 @@ async fn keep_connected(
                 }
                 was_interrupted.store(!end.is_orderly(), Ordering::Relaxed);
                 state.send_replace(LinkState::Ended(end));
-                // Whether the address refuses connections now tells if the process has ended.
+                // Whether the address now refuses connections shows whether the process has exited.
                 continue;
             }
             Err(error) => {
@@ -328,15 +328,15 @@ impl SharedLinks {
                 .filter(|(_, last)| last.is_none_or(|last| last == member));
             candidates.map(|(address, _)| address.clone()).collect()
         };
-        // A rejection tells the operator what to do, above all one by the member itself. Otherwise the reported
-        // address has the cause: the first attempt also dials this member and the other ones.
+        // A rejection tells the operator what to do, especially one from the member itself. Otherwise the error for the
+        // reported address has the cause, because the first attempt also dials this member and the others.
         let priority = |address: &str, error: &PeerError| match error {
             PeerError::Rejected(HandshakeRejection::Cluster { by, .. }) => 3 + u8::from(*by == member),
             PeerError::Rejected(rejection) if *rejection != HandshakeRejection::Itself => 2,
             _ => u8::from(address == reported),
         };
         let (mut highest, mut failure) = (0, not_connected(member, "its address is not known"));
-        // At the same time, because an address of another member that is down may not answer at all.
+        // Dial concurrently, because the address of a member that is down may not respond at all.
         let mut dialing: FuturesUnordered<_> = configured
             .iter()
             .map(|address| async move { (address, self.dial_member(member, address, purpose).await) })

@@ -37,7 +37,7 @@ pub type CallResult = Result<Vec<u8>, CallError>;
 
 /// Executes the calls of other members.
 pub trait PeerService: Send + Sync + 'static {
-    /// The statement of this member about itself.
+    /// This member's handshake message.
     fn hello(&self) -> PeerHello;
 
     /// Decides whether another member may connect, and whether it may stay connected.
@@ -58,7 +58,8 @@ pub trait PeerService: Send + Sync + 'static {
     ) -> Pin<Box<dyn Future<Output = CallResult> + Send + 'static>>;
 }
 
-/// Serves the connections of `listener` until `stopping` becomes true. Then it says goodbye to all members.
+/// Serves the connections of `listener` until `stopping` becomes true. Then it tells all members that it is shutting
+/// down.
 pub async fn serve(
     mut listener: Box<dyn PeerListener>,
     service: Arc<dyn PeerService>,
@@ -94,7 +95,9 @@ pub async fn serve(
                 ));
             }
             Err(error) => {
-                tracing::warn!(%error, "cannot accept the connection of a member; retrying");
+                if warnings.admit("", 0, Instant::now()) {
+                    tracing::warn!(%error, "cannot accept the connection of a member; retrying");
+                }
                 tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             }
         }
@@ -137,7 +140,7 @@ async fn serve_connection(
             return;
         }
         Some(Err(error)) => {
-            // A member that ends closes its connections at any time.
+            // A member that exits can close its connections at any time.
             if !is_closed(&error) && admit(0) {
                 tracing::warn!(%address, %error, "a connection to the peer port has failed");
             }
@@ -171,7 +174,7 @@ fn is_closed(error: &Error) -> bool {
     )
 }
 
-/// Receives the statement of the other member and answers it.
+/// Receives the other member's handshake message and responds to it.
 async fn receive_hello(
     stream: &mut Box<dyn PeerStream>,
     service: &dyn PeerService,

@@ -8,8 +8,8 @@ use parking_lot::Mutex;
 
 /// Minimum time between two equal warnings.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// Maximum number of warnings that are remembered.
-const MAX_WARNINGS: usize = 1_000;
+/// Maximum number of warnings per interval. Strangers choose their addresses and numbers, so this bounds their lines.
+const MAX_WARNINGS: usize = 60;
 
 /// Remembers when each warning was logged.
 #[derive(Debug, Default)]
@@ -34,6 +34,13 @@ impl WarningLimiter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn strangers_cause_a_bounded_number_of_warnings() {
+        let (limiter, now) = (WarningLimiter::default(), Instant::now());
+        let admitted = (0..1000).filter(|number| limiter.admit("10.0.0.1:4000", *number, now));
+        assert_eq!(admitted.count(), 60);
+    }
 
     #[test]
     fn each_warning_appears_once_a_minute() {

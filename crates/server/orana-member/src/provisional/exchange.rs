@@ -1,5 +1,5 @@
-//! The questions between members about provisional registrations: the changes and renewals within a minority, and
-//! what the majority knows of the same clients. The messages are encoded by position.
+//! The messages between members about provisional registrations: the changes and renewals within a minority, and what
+//! the members with quorum know about the same clients. The messages are encoded by position.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -22,11 +22,11 @@ use crate::peer::{CallError, MemberId};
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::wall_time;
 
-/// Of the questions between members.
+/// The topic of this module's queries between members.
 pub(crate) const TOPIC: &str = "provisional";
-/// Further entries follow in the next answer.
+/// Caps the size of a response. The remaining entries follow in the next one.
 const MAX_UPDATE_BYTES: usize = 4 << 20;
-/// The subjects in one question.
+/// The maximum number of subjects in one query.
 const MAX_SUBJECTS: usize = 2000;
 /// The shortest time between two requests for all changes of a member.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
@@ -44,7 +44,7 @@ enum Query {
         subjects: Vec<Subject>,
         leases: Vec<LeaseId>,
     },
-    /// Answered with a truth value.
+    /// Answered with a `bool`.
     HasOverlay,
 }
 
@@ -67,9 +67,9 @@ pub(super) struct Update {
 /// What one member knows.
 #[derive(Serialize, Deserialize)]
 struct MemberView {
-    /// For each subject of the question.
+    /// The client's last action for each subject in the query.
     actions: Vec<Option<ClientAction>>,
-    /// The leases of the question whose clients it has heard within their periods.
+    /// The leases in the query that were renewed at this member within their period.
     heard: Vec<LeaseId>,
     /// Zero if it has no quorum.
     quorum_for: Duration,
@@ -294,7 +294,8 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
     }
 }
 
-/// Asks the other members. This one may have got a snapshot in place of the commands.
+/// Asks the other members what these clients did last. This member may have missed those commands, if it received a
+/// snapshot instead.
 pub(super) async fn collect_cluster_view(
     member: &LocalMember,
     subjects: &[Subject],
@@ -302,7 +303,7 @@ pub(super) async fn collect_cluster_view(
 ) -> ClusterView {
     let started = Instant::now();
     let mut cluster_view = ClusterView::default();
-    // A member that has just returned can be in the majority before it answers questions.
+    // A member that has just returned can be part of the quorum before it responds to these requests.
     while started.elapsed() < MAX_CLUSTER_VIEW_WAIT {
         let mut questions = FuturesUnordered::new();
         for other in member.cluster.other_members() {
@@ -313,7 +314,7 @@ pub(super) async fn collect_cluster_view(
         let own = block_in_place(|| member.statement(subjects, leases.to_vec()));
         cluster_view.add(subjects, own);
         cluster_view.witnesses.insert(member.raft.status().member);
-        // A member that the leader does not reach may never answer.
+        // A member that the leader cannot reach may never respond.
         while !cluster_view.is_complete()
             && let Some((other, statements)) = questions.next().await
         {
@@ -331,7 +332,7 @@ pub(super) async fn collect_cluster_view(
     cluster_view
 }
 
-/// The statements of a member with their subjects. `None` if it has left a question unanswered.
+/// Asks one member about these subjects and leases. Returns `None` if any of the queries gets no response.
 async fn query_member<'s>(
     member: &LocalMember,
     other: MemberId,

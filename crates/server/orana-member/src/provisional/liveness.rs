@@ -1,4 +1,4 @@
-//! Decides what becomes of the leases in a fork whose clients are not heard. This file reads no clock.
+//! Decides what happens to the leases in a fork whose clients miss heartbeats. This file reads no clock.
 //!
 //! ```text
 //!  its client has registered here, or has nowhere else to go ─▶ expires
@@ -15,8 +15,8 @@ use super::overlay::{Observers, Overlay, Subject};
 
 /// If the task of the overlay has not run for longer, the process was paused and could not hear its clients.
 const MAX_AWAKE_GAP: Duration = Duration::from_millis(1500);
-/// The time for which the change of something is kept that neither the fork nor its base has. The majority may have
-/// got it during the outage.
+/// How long a change is kept if neither the fork nor its base has its subject. The side with quorum may have received
+/// that subject during the outage.
 const UNKNOWN_SUBJECT_RETENTION: Duration = Duration::from_mins(10);
 
 /// What a review depends on, besides the overlay.
@@ -29,13 +29,13 @@ pub(super) struct ReviewContext {
 /// A change of the lists in which a suspect is.
 pub(super) struct SuspectOrder {
     lease: LeaseId,
-    /// Whether a list needs it from which it is hidden.
+    /// Whether the suspect is hidden from a list that now needs it.
     is_shown_again: bool,
     hidden_from: Vec<ServiceDirectory>,
 }
 
 enum LeaseDecision {
-    /// Its client has missed its beats.
+    /// Its client has missed heartbeats.
     MissedHeartbeats,
     Expired,
     Suspect,
@@ -116,7 +116,7 @@ impl Overlay {
                 continue;
             }
             if order.is_shown_again {
-                // Only the end of a suspicion shows hidden registrations.
+                // Hidden registrations are listed again only when their lease stops being a suspect.
                 self.report_heartbeat_status(lease, false, now, observers);
                 self.order(CommandAction::Preserve { lease, term: 0 }, now, observers);
             }
@@ -127,7 +127,7 @@ impl Overlay {
         }
     }
 
-    /// Drops the entries of what the fork does not have any more. Visits all entries.
+    /// Drops the entries whose subjects are no longer in the fork. Visits all entries.
     pub(super) fn forget_ended(&mut self, now: Timestamp) {
         let state = &self.state;
         let base = &self.base;

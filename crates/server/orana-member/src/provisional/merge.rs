@@ -17,29 +17,30 @@ use crate::error::MemberError;
 use crate::local_member::LocalMember;
 use crate::runtime::blocking::block_in_place;
 
-/// Each round finds what clients and the leader have done during the previous one.
+/// Caps the rounds of a merge. Each round writes what clients and the leader changed during the previous one.
 const MAX_ROUNDS: usize = 4;
 /// The longest time for which a merge waits until the leader lists the instances again that it has not heard.
 const MAX_LISTING_WAIT: Duration = Duration::from_millis(1500);
-/// The commands that wait for the log together.
+/// The number of commands that are proposed together.
 const BATCH_SIZE: usize = 1000;
-/// A member that has had quorum for longer did not lose it with this one. Its leader has ended silent leases.
+/// A member that has had quorum for longer did not lose it with this one. Its leader has already expired the unrenewed
+/// leases.
 const MAX_COMMON_RETURN: Duration = Duration::from_secs(15);
 
 /// One attempt.
 struct Merge<'m> {
     member: &'m LocalMember,
-    /// When it began. A lease that lived then is written, however long that takes.
+    /// When the merge began. Every lease that was alive then is written, however long the merge takes.
     began_at: Timestamp,
     /// The subjects of earlier rounds.
     written: BTreeSet<Subject>,
-    /// Those that need no further attempt, because they were rejected or superseded.
+    /// The subjects that need no further attempt, because they were rejected or superseded.
     settled: BTreeSet<Subject>,
     applied: u64,
     rejected: u64,
 }
 
-/// Returns false if the majority was lost again. The overlay then continues.
+/// Returns false if quorum was lost again. The overlay then continues.
 pub(super) async fn run(member: &LocalMember, now: Timestamp) -> bool {
     if crate::simulation::has_bug(crate::simulation::Bug::DroppedOverlay) {
         return true;
@@ -55,7 +56,7 @@ pub(super) async fn run(member: &LocalMember, now: Timestamp) -> bool {
         applied: 0,
         rejected: 0,
     };
-    // Registrations must not wait for a quorum that has gone again.
+    // Registrations must not wait for a quorum that has been lost again.
     let result = tokio::select! {
         biased;
         result = merge.write_all() => result,
@@ -87,7 +88,7 @@ impl Merge<'_> {
     async fn write_all(&mut self) -> Result<(), MemberError> {
         self.wait_for_log().await?;
         let living = self.report_living().await?;
-        // The leader may have decided on expiries before the report. It decides on none for a period now.
+        // The leader may have decided on expiries before the report. From now on, it expires none for a full period.
         self.wait_for_log().await?;
         self.wait_until_listed(&living).await?;
         let replicated = self.member.replica.state.read().clone();
@@ -101,7 +102,7 @@ impl Merge<'_> {
                 break;
             }
         }
-        // Clients have renewed the ids of the fork until now.
+        // Until now, clients have been renewing the lease IDs of the fork.
         self.renew_living();
         Ok(())
     }
@@ -141,7 +142,8 @@ impl Merge<'_> {
         living
     }
 
-    /// The majority may have hidden these leases, or marked them as silent. Its leader undoes that in its next sweep.
+    /// The side with quorum may have hidden these leases, or recorded that they missed heartbeats. Its leader undoes
+    /// that in its next sweep.
     async fn wait_until_listed(&self, living: &[LeaseId]) -> Result<(), MemberError> {
         let started = Instant::now();
         loop {
@@ -260,7 +262,7 @@ impl Merge<'_> {
         Ok(())
     }
 
-    /// Keeps instances out of the lists that have renewed nowhere.
+    /// Unlists the instances whose leases were not renewed at any member.
     async fn retire(&self, silent: &[LeaseId], cluster_view: &ClusterView) -> Result<(), MemberError> {
         if !cluster_view.is_complete() || cluster_view.quorum_for > MAX_COMMON_RETURN {
             return Ok(());
@@ -271,7 +273,7 @@ impl Merge<'_> {
         self.propose_all(commands).await.map(drop)
     }
 
-    /// The outer error says that the majority is lost, the inner ones why single commands were not admitted.
+    /// The outer error says that quorum is lost, the inner ones why single commands were not admitted.
     async fn propose_all(
         &self,
         commands: Vec<Command>,
@@ -294,11 +296,5 @@ impl Merge<'_> {
 
 /// Whether a later attempt can succeed although nothing is deleted.
 fn is_outage(error: &MemberError) -> bool {
-    !matches!(
-        error,
-        MemberError::StateFull { .. }
-            | MemberError::QuotaExceeded { .. }
-            | MemberError::TooLarge(_)
-            | MemberError::DiskReserve { .. }
-    )
+    !error.is_out_of_space() && !matches!(error, MemberError::TooLarge(_) | MemberError::DiskReserve { .. })
 }

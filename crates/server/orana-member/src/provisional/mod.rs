@@ -2,9 +2,9 @@
 //! explains the design.
 //!
 //! ```text
-//!  Replicated ── no majority ─▶ Provisional ── a majority ─▶ Merging ── all commands applied ─▶ Replicated
+//!  Replicated ── quorum lost ─▶ Provisional ── quorum restored ─▶ Merging ── all commands applied ─▶ Replicated
 //!
-//!  requests.rs   what front-ends call          overlay.rs   the fork with its changes and renewals
+//!  requests.rs   what the adapters call        overlay.rs   the fork with its changes and renewals
 //!  exchange.rs   shares them in a minority     liveness.rs  expiry and suspects in the fork
 //!  merge.rs      writes them to the log        plan.rs      which commands the log lacks
 //! ```
@@ -38,7 +38,7 @@ use crate::watches::wakeup::PendingWakeups;
 
 pub(crate) use exchange::{TOPIC, wait_for_merges};
 
-/// The time between two looks at the majority, and between two questions to another member.
+/// How often this member checks for quorum, and polls each other member.
 const TICK: Duration = Duration::from_millis(100);
 /// The pause after a review is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 5;
@@ -117,7 +117,7 @@ impl LocalMember {
         self.provisional.is_enabled && self.raft.has_other_members()
     }
 
-    /// Makes the overlay if waiting for a quorum is of no use. Returns whether there is one.
+    /// Creates the overlay if there is no point in waiting for quorum. Returns whether there is one.
     fn begin_overlay_if_due(&self) -> bool {
         let registry = &self.provisional;
         if registry.has_overlay() {
@@ -133,10 +133,15 @@ impl LocalMember {
         let base = self.replica.state.read_recursive().clone();
         let mut overlay = registry.overlay.write();
         if overlay.is_none() {
-            // Without random numbers, the time tells two forks apart.
+            // If random numbers are unavailable, the time still distinguishes two forks.
             let random = getrandom::u64().unwrap_or_else(|_| wall_time().as_millis().unsigned_abs());
+            // A fork releases the instances that a readiness gate holds. Otherwise, it starts out equal to its base.
+            let differs_from_base = !base.holds().is_empty();
             *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), wall_time()));
             registry.has_overlay.store(true, Ordering::Release);
+            if differs_from_base {
+                self.report_new_fork();
+            }
             registry.mode.send_replace(WriteMode::Provisional);
             tracing::warn!(
                 "quorum lost: leased instances are registered provisionally, in the memory of this \

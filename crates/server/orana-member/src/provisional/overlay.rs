@@ -1,5 +1,5 @@
-//! The fork of a member without quorum, with the changes and renewals that it has got since. This file reads no
-//! clock.
+//! The fork of a member without quorum, together with the changes and renewals that the member has received since. This
+//! file reads no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +19,7 @@ const CHANGE_BYTES: usize = 400;
 
 pub(super) type Observers = [Arc<dyn InstanceObserver>];
 
-/// What a command for a leased instance is about.
+/// The target of a command for a leased instance. The overlay keeps the latest change to each subject.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum Subject {
     Lease(LeaseId),
@@ -35,7 +35,7 @@ pub(super) struct Change {
     pub(super) command: Command,
 }
 
-/// An entry with its position in the order in which this member has got them.
+/// An entry with its sequence number, in the order of arrival at this member.
 #[derive(Clone, Copy)]
 pub(super) struct Numbered<T> {
     pub(super) number: u64,
@@ -43,17 +43,17 @@ pub(super) struct Numbered<T> {
 }
 
 pub(super) struct Overlay {
-    /// What readers get.
+    /// The fork, which readers see instead of the replicated state.
     pub(super) state: State,
     /// The replicated state from which it was forked.
     pub(super) base: State,
-    /// They outlive their leases here, because the client may renew them at the majority.
+    /// Changes are kept after their leases expire here, because the client may renew them on the side with quorum.
     pub(super) changes: BTreeMap<Subject, Numbered<Change>>,
     /// When a member of this minority has last heard the client of each lease of the fork.
     pub(super) renewals: BTreeMap<LeaseId, Numbered<Timestamp>>,
     /// The shared leases that a merge would grant again. This member keeps their deadlines and connections.
     pub(super) retained: BTreeSet<LeaseId>,
-    /// Those of them whose deadlines are not marked yet.
+    /// The leases in `retained` whose deadlines have not been marked as retained yet.
     pub(super) newly_retained: Vec<LeaseId>,
     /// The leases of `base` that have expired in the fork.
     pub(super) expired: BTreeSet<LeaseId>,
@@ -202,7 +202,7 @@ impl Overlay {
             return self.state.clone().apply_command(command, &mut Vec::new());
         }
         let change = Change {
-            // The clock of the member that has got the previous command may be ahead.
+            // The clock of the member that received the previous command may be ahead.
             at: previous.map_or(last_contact_at, |previous| {
                 last_contact_at.max(previous + Duration::from_millis(1))
             }),
@@ -273,7 +273,8 @@ impl Overlay {
         self.changes.contains_key(&Subject::Lease(lease)) || is_used()
     }
 
-    /// Only a drawn id can be granted again. The client of another one gets a new lease after its next renewal.
+    /// Only a lease with a random ID can be granted again. The client of any other lease gets a new lease after its
+    /// next renewal.
     fn can_grant_again(&self, lease: LeaseId) -> bool {
         lease.0 < Zxid::ORIGIN.0 && owns_only_registrations(&self.state, lease) && self.is_shared(lease)
     }
@@ -307,7 +308,7 @@ impl Overlay {
 
     fn apply(&mut self, change: Change, observers: &Observers) -> CommandOutcome {
         let outcome = self.execute(&change.command, change.at, observers);
-        // The majority may have what the client has ended, even if the fork has not.
+        // The side with quorum may have what the client has removed, even if the fork does not.
         let is_kept = outcome.result.is_ok() || is_ending(&change.command.action);
         let at = change.at;
         if is_kept && let Some(subject) = Subject::of(&change.command.action) {

@@ -1,5 +1,5 @@
-//! Decides which commands bring a replicated state to what the clients of a fork have asked for. This file reads no
-//! clock.
+//! Decides which commands make the replicated state reflect what the clients of a fork have requested. This file reads
+//! no clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ pub(super) struct MergeStep {
     /// The last command of the log that the fork contains.
     base: Zxid,
     command: Command,
-    /// Set if the step creates a registration whose client may have moved to the majority.
+    /// Set if the step creates a registration whose client may have moved to the side with quorum.
     pub(super) last_contact: Option<LastContact>,
 }
 
@@ -38,8 +38,8 @@ pub(super) struct LastContact {
 }
 
 impl LastContact {
-    /// Whether the client has since registered the instance again at the majority, or has deregistered it there. The
-    /// registration that it left behind here would outlast its deregistration.
+    /// Whether the client has since registered the instance again on the side with quorum, or has deregistered it
+    /// there. The registration that it left behind here would outlast its deregistration.
     pub(super) fn is_outdated(&self, deregistration: Option<ClientAction>) -> bool {
         self.replaced_at.max(deregistration.map(|action| action.at)) > Some(self.at)
     }
@@ -47,23 +47,25 @@ impl LastContact {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StepKind {
-    /// The shared lease is new, or the majority has expired it. With the times of its provisional registrations.
+    /// The shared lease is new, or the side with quorum has expired it. With the times of its provisional
+    /// registrations.
     Grant(Vec<Timestamp>),
-    /// The same for a registration.
+    /// The registration is new, or the side with quorum has expired it.
     Create,
-    /// Its client has changed it.
+    /// The client has changed the registration.
     Update,
-    /// Its client has registered the same again. The log needs the time, or an earlier ending at a third member wins.
+    /// The client has repeated the registration. The log must record when, or an earlier deregistration at a third
+    /// member would win.
     Repeat,
-    /// Its client has ended it.
+    /// The client has removed the subject.
     End,
 }
 
 impl MergeStep {
-    /// Whether the client has done something else at the majority since. `last` is its last action there.
+    /// Whether the client has done something else on the side with quorum since. `last` is its last action there.
     ///
-    /// If the fork has missed a registration of the client, nothing outdated takes its place after an expiry. The
-    /// client learns of the expiry, and registers what is right.
+    /// If the log has a newer registration that the fork missed, the fork's outdated one is not written even after the
+    /// newer one expires. The client notices the expiry and registers its current data.
     pub(super) fn is_superseded(&self, last: Option<ClientAction>) -> bool {
         let Some(last) = last else {
             return self.stored_at > Some(self.at);
@@ -108,7 +110,7 @@ impl Overlay {
                 steps.push(step(kind));
             }
         }
-        // After the registrations, so that a lease does not end with what its client has replaced.
+        // This comes after the registrations, so that ending a lease does not remove what its client has replaced.
         steps.append(&mut endings);
         steps.retain(is_current);
         steps
@@ -128,7 +130,7 @@ impl Overlay {
         now < renewed_at.max(self.resumed_at) + lease.period()
     }
 
-    /// The ids that the living leases have in another state. Those whose clients have missed their beats are left out.
+    /// The ids that the living leases have in another state. Those whose clients have missed heartbeats are left out.
     pub(super) fn healthy_leases_in(&self, replicated: &State, now: Timestamp) -> Vec<LeaseId> {
         let has_missed_heartbeats = |lease| {
             self.state
@@ -171,7 +173,7 @@ impl Overlay {
             .filter(|(lease, _)| self.state.lease(**lease).is_some())
             .map(|(lease, renewal)| (Subject::renewed_by(&self.state, *lease), *renewal))
             .collect();
-        // What has left the lists stays away, unless its client has registered at the majority since.
+        // A removed instance stays removed, unless its client has since registered on the side with quorum.
         let is_unchanged = |lease: &LeaseId| {
             let last = actions.last(&Subject::renewed_by(&base, *lease));
             base.lease(*lease).is_some() && last.is_none_or(|last| last.zxid <= self.base.zxid())
@@ -206,7 +208,7 @@ impl Overlay {
             self.order(CommandAction::Preserve { lease, term: 0 }, now, &[]);
             self.order(CommandAction::Hide { lease, directories }, now, &[]);
         }
-        // The majority does not hear these clients, and may have put them under suspicion.
+        // The side with quorum gets no heartbeats from these clients, and may have made them suspects.
         for lease in self.living_leases(now).collect::<Vec<_>>() {
             self.report_heartbeat_status(lease, false, now, &[]);
         }
@@ -255,7 +257,8 @@ impl Overlay {
         steps
     }
 
-    /// Ends the registrations that a client made at the majority before it moved here and deregistered the instance.
+    /// Ends the registrations that a client made on the side with quorum before it moved here and deregistered the
+    /// instance.
     fn plan_unseen_endings(
         &self,
         instance: &ClientInstance,
@@ -319,15 +322,17 @@ impl Overlay {
             record: own.record.to_vec(),
             owner: owner.clone(),
         };
+        // A rebase may have written the registration again, long after its client's last heartbeat.
+        let renewed_at = own.lease.and_then(|lease| self.renewed_at(lease));
         let change = Change {
-            at: own.changed_at,
+            at: renewed_at.map_or(own.changed_at, |renewed_at| renewed_at.min(own.changed_at)),
             command: Command::of_server(CommandAction::Register(registration)),
         };
         Some(self.step_of_change(StepKind::Create, &subject, &change, replicated))
     }
 
-    /// What a provisional registration needs besides [`Overlay::plan_lease`]. Its client may have moved to the majority,
-    /// and renew the lease there.
+    /// What a provisional registration needs besides [`Overlay::plan_lease`]. Its client may have moved to the side
+    /// with quorum, and renew the lease there.
     fn kind_of_change(&self, action: &CommandAction, replicated: &State, now: Timestamp) -> Option<StepKind> {
         let CommandAction::Register(Registration { key, kind, record, .. }) = action else {
             return None;
@@ -374,7 +379,7 @@ pub(super) fn repeated_ending(subject: &Subject, replicated: &State, last: Optio
     Some(Command::of_server(action).with_client_time(ending.at))
 }
 
-/// The commands that keep the instances of a silent lease out of the lists. A new leader gives each lease its full
+/// The commands that keep the instances of an unrenewed lease out of the lists. A new leader gives each lease its full
 /// period. A ZooKeeper session keeps that time, because its client cannot simply register again.
 pub(super) fn retirement(lease: LeaseId, replicated: &State) -> Vec<Command> {
     if !replicated.has_listed_providers(lease) {

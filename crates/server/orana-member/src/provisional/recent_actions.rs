@@ -1,5 +1,5 @@
-//! When clients have last registered or ended something, according to the log. The state cannot tell whether a
-//! missing registration has expired, or whether its client has removed it.
+//! Tracks when clients last registered or deregistered something, according to the log. The state alone cannot tell
+//! whether a missing registration expired or was removed by its client.
 
 use std::collections::HashMap;
 
@@ -53,7 +53,7 @@ impl RecentActions {
             zxid: outcome.zxid,
         };
         match (&command.action, Subject::of(&command.action)) {
-            // A client can end what only a minority has.
+            // A client can remove something that exists only in a minority.
             (CommandAction::Revoke(_), Some(subject)) => self.insert(
                 &subject,
                 ClientAction {

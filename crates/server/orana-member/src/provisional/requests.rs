@@ -20,7 +20,7 @@ use crate::watches::wakeup::PendingWakeups;
 /// The leases that one renewal tries. A new fork and its merge each give a registration another one.
 const MAX_RENEWED_LEASES: usize = 3;
 
-/// What the overlay has made of a command.
+/// The result of offering a command to the overlay.
 enum OverlayWrite {
     Done(Result<CommandOutcome, MemberError>),
     /// The command belongs into the log.
@@ -75,14 +75,14 @@ impl MemberHandle {
         self.local.provisional.merged_commands.load(Ordering::Relaxed)
     }
 
-    /// Whether a minority can have registrations that the log lacks. A deregistration of something unknown must be
-    /// proposed nevertheless then, so that no later merge brings it back.
+    /// Whether a minority can have registrations that the log lacks. If so, even the deregistration of an unknown
+    /// instance must be proposed, so that no later merge brings it back.
     pub fn minorities_may_register(&self) -> bool {
         self.local.may_have_overlay()
     }
 
-    /// The command that creates a lease for instances. In a cluster its id is drawn, so that a minority can grant it,
-    /// and can grant it again after the majority has expired it.
+    /// The command that creates a lease for instances. In a cluster its ID is random, so that a minority can grant it,
+    /// and can grant it again after the side with quorum has expired it.
     pub fn instance_lease_grant(&self, period_ms: u32, secret: [u8; 16], random: u64) -> CommandAction {
         if self.local.may_have_overlay() {
             CommandAction::GrantWithId {
@@ -110,7 +110,7 @@ impl MemberHandle {
             return result;
         }
         let mut proposal = pin!(local.propose_with_capacity(command.clone()));
-        // The client must not wait until the member has given up the command.
+        // The client must not have to wait until the member gives up on the command.
         let failure = tokio::select! {
             biased;
             result = &mut proposal => match result {
@@ -247,8 +247,9 @@ impl LocalMember {
         self.wait_for_mode(|mode| mode != WriteMode::Merging).await;
     }
 
-    /// Applies an ending that cannot wait, also during a merge, which can fail. Returns false if the log needs it, too.
-    /// A merge repeats an ending that it has overtaken there.
+    /// Applies a removal that cannot wait to the overlay, even during a merge, because the merge can fail. Returns
+    /// false if the removal must also go to the log. If it gets there before the merged registration, the merge repeats
+    /// it.
     fn end_in_overlay(&self, command: &Command) -> bool {
         self.begin_overlay_if_due();
         let is_final = self.change_overlay(|overlay, observers| {
@@ -293,9 +294,9 @@ impl LocalMember {
         OverlayWrite::Done(admitted.map(|()| overlay.write(command, wall_time(), observers)))
     }
 
-    /// The limits of the state hold for its fork. An ending takes memory there, too.
+    /// The limits of the state hold for its fork. Even a removal takes memory there.
     fn admit_to_overlay(&self, command: &Command, fork: &State, used: u64) -> Result<(), MemberError> {
-        let bytes = self.admit_size(command, used)?;
+        let bytes = self.admit_size(command, used, Some(fork))?;
         let is_known = Subject::of(&command.action).is_some_and(|subject| subject.lease_in(fork).is_some());
         let limit = self.state_guard.max_bytes();
         if is_ending(&command.action) && !is_known && used + bytes as u64 > limit {
@@ -305,7 +306,7 @@ impl LocalMember {
     }
 }
 
-/// Applies a command provisionally if the majority was lost while it waited.
+/// Applies a command provisionally if quorum was lost while it waited.
 struct ProvisionalFallback {
     member: Weak<LocalMember>,
     command: Command,

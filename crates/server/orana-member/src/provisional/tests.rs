@@ -185,6 +185,18 @@ fn an_expired_instance_returns_only_if_it_has_renewed_at_the_minority() {
 }
 
 #[test]
+fn a_deregistration_wins_even_if_the_minority_learns_of_it_from_a_snapshot() {
+    let mut quorum = Quorum::with_instances(&[1]);
+    let mut overlay = quorum.isolate();
+    renew(&mut overlay, 1, after_cut(1000));
+    quorum.request(deregister(1), after_cut(2000));
+    // A snapshot has no client actions. The merge gets those from the other members.
+    overlay.rebase(quorum.state.clone(), &RecentActions::default(), after_cut(3000));
+    quorum.merge(&overlay, after_cut(3100));
+    assert!(listed(&quorum.state).is_empty());
+}
+
+#[test]
 fn two_minorities_agree_in_either_order() {
     for is_ending_first in [false, true] {
         let mut quorum = Quorum::default();

@@ -40,7 +40,7 @@ type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 pub(crate) struct RaftEngine {
     context: EngineContext,
     running: RwLock<RunningEngine>,
-    /// Set if the engine has ended because of a fault of the program.
+    /// Set if the engine has ended because of a bug.
     fault: watch::Sender<Option<EngineError>>,
 }
 
@@ -371,8 +371,7 @@ impl RaftEngine {
         self.fault.send_replace(Some(reason));
     }
 
-    /// Waits for a fault of the program in the engine, and returns its description. The process must end
-    /// then.
+    /// Waits for a bug to stop the engine, and returns its description. The process must end then.
     pub(crate) async fn wait_for_fault(&self) -> EngineError {
         let mut fault = self.fault.subscribe();
         let reported = fault

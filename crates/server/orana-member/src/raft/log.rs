@@ -30,8 +30,8 @@ use crate::timings::WriteTimings;
 /// Maximum encoded size of the cached entries. The cache avoids disk reads when entries are applied or
 /// replicated.
 const MAX_CACHED_BYTES: usize = 4 << 20;
-/// An append leaves this much of older entries for a follower that is a little behind. With more, the memory
-/// of an entry has left the processor's cache before it is freed and used for the next one.
+/// An append leaves this much of older entries for a follower that is a little behind. With more, the memory of an
+/// entry has left the CPU cache before it is freed and used for the next one.
 const RETAINED_BYTES: usize = 256 << 10;
 
 /// Size after which a member that is far behind gets no further entries in one request.
@@ -109,7 +109,7 @@ impl SharedLog {
     /// See [`EntryCache::evict`].
     fn evict_entries(&self, entries: usize, bytes: usize) {
         let evicted = self.cache.lock().evict(entries, bytes);
-        // Not while the cache is locked.
+        // Free the entries only after the cache is unlocked.
         drop(evicted);
     }
 }

@@ -240,7 +240,7 @@ impl PeerClient {
             let Some(block) = block else { break };
             let block = with_transfer(transfer, block.map_err(CallError::storage)?);
             connection.call(method::SNAPSHOT_BLOCK, block, BLOCK_TIMEOUT).await?;
-            // Leaves disk and network to the writes of clients most of the time.
+            // This leaves the disk and the network to client writes most of the time.
             tokio::time::sleep((3 * start.elapsed()).min(MAX_BLOCK_PAUSE)).await;
         }
         let body = with_transfer(transfer, encode(&vote).map_err(failed)?);
@@ -310,8 +310,8 @@ impl RaftService {
             let metrics = metrics.borrow_watched();
             (metrics.vote, metrics.last_applied)
         };
-        // The next start would use a snapshot that the engine refuses, although the log no longer continues
-        // it.
+        // Otherwise the next start would use a snapshot that the engine rejects, although the log no longer continues
+        // from it.
         if own_vote > vote || last_log_id <= applied {
             return respond(Ok::<_, CallError>(SnapshotResponse::<TypeConfig>::new(own_vote)));
         }

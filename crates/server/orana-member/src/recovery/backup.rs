@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! Orana backup                  the first lines are text: `head -10 FILE` shows what the file contains
-//! format = 4
+//! format = 6
 //! …
 //! (an empty line)
 //! block*                        of the state, each after its length (4 bytes, little-endian)
@@ -10,7 +10,7 @@
 //! checksum                      XXH3 of all bytes before it (8 bytes, little-endian)
 //! ```
 //!
-//! A file without a valid checksum at its end is never restored, so a backup that was cut off is not taken
+//! A file without a valid checksum at its end is never restored, so a backup that was truncated is not taken
 //! for a complete one.
 
 mod checker;
@@ -35,7 +35,7 @@ use crate::store::StoreError;
 
 const FIRST_LINE: &str = "Orana backup";
 /// Increment this when older versions cannot read the new format. They ignore lines that they do not know.
-const FORMAT: u32 = 4;
+const FORMAT: u32 = 6;
 
 /// A copy of the state at one moment. It shares memory with the state of the member, and later writes do not
 /// change it.
@@ -48,7 +48,7 @@ pub struct Backup {
 /// Describes a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BackupHeader {
-    /// Version of the program that has written the backup.
+    /// Version of the binary that has written the backup.
     pub version: String,
     /// When the copy was made, rounded down to whole seconds.
     pub created: Timestamp,
@@ -247,7 +247,7 @@ mod tests {
             .position(|pair| pair == b"\n\n")
             .expect("an empty line");
         let text = std::str::from_utf8(&bytes[..end]).expect("text");
-        assert!(text.starts_with("Orana backup\nformat = 4\nversion = "), "{text}");
+        assert!(text.starts_with("Orana backup\nformat = 6\nversion = "), "{text}");
         assert!(
             text.contains("\ncluster = 00000000000000a7\nindex = 7\nzxid = "),
             "{text}"
@@ -256,10 +256,10 @@ mod tests {
         assert_eq!((header.cluster, header.index), (Some(ClusterId(0xa7)), 7));
         assert_eq!(header.to_string(), format!("{text}\n\n"));
 
-        let later = text.replace("format = 4", "format = 5");
+        let later = text.replace("format = 6", "format = 7");
         let rejected = later.parse::<BackupHeader>().expect_err("a newer format").to_string();
         assert!(
-            rejected.contains("format 5") && rejected.ends_with("use a newer version"),
+            rejected.contains("format 7") && rejected.ends_with("use a newer version"),
             "{rejected}"
         );
         assert!(matches!(

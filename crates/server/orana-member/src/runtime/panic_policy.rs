@@ -225,7 +225,7 @@ mod tests {
             ("read", true),
             ("read after an await", true),
             ("read after a lock", true),
-            ("read under a lock of the front-end", true),
+            ("read under a lock of an adapter", true),
             ("blocking part of a read", true),
             ("read that holds a lock", false),
             ("task of a read", false),
@@ -259,7 +259,7 @@ mod tests {
             "critical task" => drop(catch_critical_task("test", Box::pin(async { fault() })).await),
             "restarting task" => assert!(isolate_task(Box::pin(async { fault() })).await.is_err()),
             "blocking part of a write" => drop(spawn_blocking(fault).await),
-            "read under a lock of the front-end" => {
+            "read under a lock of an adapter" => {
                 let _guard = shared.lock();
                 assert_eq!(isolate(place, fault), Err(RequestPanicked));
             }

@@ -34,6 +34,8 @@ pub enum Bug {
     ResentTimedOutWrite,
     /// A leader accepts a forwarded write no matter how long the network has delayed it.
     AcceptedDelayedWrite,
+    /// Handlers see the services and configs of all accounts.
+    UnfilteredView,
     /// A drain reports "safe to stop" without waiting for subscribers.
     HastyDrain,
     /// Nacos subscribers get no push when a list shrinks.
@@ -44,6 +46,10 @@ pub enum Bug {
     UnwrittenConfig,
     /// A Nacos publish without a description erases the existing one.
     ErasedDescription,
+    /// A rollout takes every response of a health endpoint for a pass.
+    BlindRollout,
+    /// The readiness gate takes every response of a readiness endpoint for a pass.
+    EagerGate,
 }
 
 /// What the server asks of the simulator. Each method refers to the simulated host that is running.

@@ -98,18 +98,6 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    /// Returns true if a restart with the same data directory cannot succeed.
-    pub fn needs_operator(&self) -> bool {
-        matches!(
-            self,
-            Self::Corrupt { .. }
-                | Self::ObsoleteFormat { .. }
-                | Self::HalfRestored { .. }
-                | Self::UnknownFormat { .. }
-                | Self::Locked { .. }
-        )
-    }
-
     /// Adds a sentence to the description of the actual content.
     pub(crate) fn add_detail(&mut self, detail: std::fmt::Arguments<'_>) {
         if let Self::Corrupt { found, .. } = self {

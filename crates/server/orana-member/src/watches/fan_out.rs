@@ -13,7 +13,7 @@ use crate::watches::wakeup::WakeTarget;
 /// targets. When the queue is full, clients are woken on their own tasks.
 const MAX_QUEUED_BATCHES: usize = 512;
 
-/// A second thread takes over the batches of one that has to share its processor.
+/// A second thread takes over the batches of one that has to share its CPU.
 const MIN_THREADS: usize = 2;
 
 /// Maximum number of threads in the pool.
@@ -26,8 +26,8 @@ type FanOutBatch = Vec<Arc<dyn WakeTarget>>;
 pub(crate) struct FanOutPool(SyncSender<FanOutBatch>);
 
 impl FanOutPool {
-    /// Starts one thread for every two processors, so that the other half is left for the clients' own
-    /// tasks. With two or three processors, it starts two.
+    /// Starts one thread for every two CPUs, so that the other half is left for the clients' own tasks. With two or
+    /// three CPUs, it starts two.
     ///
     /// # Errors
     /// The error of the operating system if a thread cannot be started.

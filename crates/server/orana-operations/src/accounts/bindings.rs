@@ -108,8 +108,13 @@ impl BindingChange {
     }
 
     pub(super) fn apply(self, account: &mut Account) -> OperationResult<()> {
-        match (self, &mut account.bindings[..]) {
-            (BindingChange::Replace(bindings), _) => account.bindings = bindings,
+        self.apply_to(&mut account.bindings, account.kind)
+    }
+
+    /// Changes bindings that accounts of this kind get.
+    pub(super) fn apply_to(self, bindings: &mut Vec<RoleBinding>, kind: AccountKind) -> OperationResult<()> {
+        match (self, &mut bindings[..]) {
+            (BindingChange::Replace(replacement), _) => *bindings = replacement,
             (
                 BindingChange::Single {
                     role: None,
@@ -124,14 +129,14 @@ impl BindingChange {
                 }
             }
             (BindingChange::Single { .. }, _) => {
-                let reason = "this account has several role bindings; give all of them, with `--binding` in the CLI";
+                let reason = "there are several role bindings; give all of them, with `--binding` in the CLI";
                 return Err(OperationError::field("bindings", reason));
             }
         }
-        if account.kind == AccountKind::User && account.role() == Some(Role::Drainer) {
+        if kind != AccountKind::Service && bindings.iter().map(|binding| binding.role).max() == Some(Role::Drainer) {
             let reason = message!(DrainerIsToken, "only a service account can have the role `drainer`");
             return Err(OperationError::invalid("role", reason));
         }
-        RoleBinding::validate(&account.bindings).map_err(explain)
+        RoleBinding::validate(bindings).map_err(explain)
     }
 }

@@ -1,8 +1,10 @@
 //! Users, the first administrator, and sessions.
 
 mod bindings;
+mod groups;
 mod permissions;
 mod service_accounts;
+mod single_sign_on;
 
 use std::sync::Arc;
 
@@ -11,9 +13,10 @@ use orana_access::{
 };
 use orana_api::accounts::{
     AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListUsers, LogIn, LogOut, Login, RemoveUser,
-    Session, SetUp, User, UserList,
+    Session, SetUp, User, UserList, join_bindings,
 };
 use orana_api::message;
+use orana_core::Secret;
 use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -24,7 +27,7 @@ use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
-const MIN_PASSWORD_BYTES: usize = 8;
+const MIN_PASSWORD_CHARS: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1024;
 const MAX_NAME_BYTES: usize = 64;
 const SETUP_NOTICE: &str = "From now on, drains, changes of rules and configurations through the API, imports, backups and \
@@ -39,13 +42,14 @@ fn describe_user(account: &Account) -> User {
         short_password: account.has_short_password,
         digest_md5: account.has_digest_md5(),
         by_certificate: account.by_certificate,
+        groups: account.external.as_ref().map(|profile| profile.groups.clone()),
     }
 }
 
 fn new_login(user: &Account, session_token: String) -> Login {
     Login {
         user: describe_user(user),
-        session_token,
+        session_token: session_token.into(),
         notice: None,
     }
 }
@@ -70,21 +74,32 @@ fn check_password_strength(user: &Account) -> OperationResult<()> {
 }
 
 fn invalid_password() -> OperationError {
-    OperationError::invalid("password", message!(InvalidPassword, "expected 8 to 1024 bytes"))
+    let reason = message!(
+        InvalidPassword,
+        "expected at least 8 characters and at most 1,024 bytes"
+    );
+    OperationError::invalid("password", reason)
 }
 
-fn audited(account: &Account) -> AuditedAccount {
-    let bindings = describe_bindings(&account.bindings);
+fn audited(name: &str, bindings: &[RoleBinding]) -> AuditedAccount {
+    let bindings = describe_bindings(bindings);
     AuditedAccount {
-        name: account.name.clone(),
-        role: Vec::from_iter(bindings.iter().map(ToString::to_string)).join(" "),
+        name: name.to_owned(),
+        role: join_bindings(&bindings),
     }
 }
 
 impl Operations {
-    /// Lists the users.
+    /// Lists the local users, and then those of single sign-on.
     pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> OperationResult<UserList> {
-        let users = self.find_accounts(AccountKind::User, request.q.as_deref());
+        let search = request.q.clone();
+        let users = self.blocking(move |operations| {
+            let kinds = [AccountKind::User, AccountKind::External].into_iter();
+            Ok(Vec::from_iter(
+                kinds.flat_map(|kind| operations.find_accounts(kind, search.as_deref())),
+            ))
+        });
+        let users = users.await?;
         let selected = self.pages(&request).describing(&users, describe_user)?;
         Ok(UserList {
             page: selected.page,
@@ -109,6 +124,12 @@ impl Operations {
 
     /// Changes a user.
     pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
+        if AccountKind::of_user(&request.name) == AccountKind::External {
+            return Err(OperationError::conflict(message!(
+                SsoUserUnchangeable,
+                "a single sign-on user has the roles of their groups; change those with `orana group update`"
+            )));
+        }
         let mut user = self.stored_account(AccountKind::User, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut user)?;
         user.by_certificate = request.by_certificate.unwrap_or(user.by_certificate);
@@ -135,7 +156,8 @@ impl Operations {
     /// Changes the password of the caller, and starts a new session.
     pub async fn change_password(self: &Arc<Self>, caller: &Caller, request: ChangePassword) -> OperationResult<Login> {
         let own = caller.account().filter(|account| account.kind == AccountKind::User);
-        let own = own.ok_or_else(|| AccessDenied::Forbidden("only a user has a password; log in as one".into()))?;
+        let own =
+            own.ok_or_else(|| AccessDenied::Forbidden("only a local user has a password here; log in as one".into()))?;
         // A stolen session must not be enough to take over the account.
         let credentials = Credentials::Password(own.name.clone(), request.current);
         let wrong = || {
@@ -156,9 +178,9 @@ impl Operations {
         Ok(new_login(&user, key.issue(&user, wall_time())))
     }
 
-    /// Removes a user.
+    /// Removes a user. For a single sign-on user, this ends all sessions but does not prevent another login.
     pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> OperationResult<User> {
-        let user = self.stored_account(AccountKind::User, &request.name)?;
+        let user = self.stored_account(AccountKind::of_user(&request.name), &request.name)?;
         let removals = self.member.read(|state| user.remove(state));
         self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, removals)
             .await?;
@@ -179,7 +201,7 @@ impl Operations {
             return Err(reject(AccessDenied::PlainText(origin.protocol)));
         }
         let setup = SetupSecret::of_directory(&self.config.directory);
-        if !setup.matches(request.secret.trim(), self.has_administrator()) {
+        if !setup.matches(request.secret.expose().trim(), self.has_administrator()) {
             return Err(wrong_secret());
         }
         let stored = self.stored_account(AccountKind::User, &request.name);
@@ -200,7 +222,7 @@ impl Operations {
 
     /// Describes the caller, and extends its session.
     pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> OperationResult<Session> {
-        let session = self.verify_session_token(caller, request.session_token.as_deref());
+        let session = self.verify_session_token(caller, request.session_token.as_ref());
         let rejection = caller.role().and(self.member.check_writable().err());
         Ok(Session {
             name: caller.account().map(|account| account.name.clone()),
@@ -208,17 +230,26 @@ impl Operations {
             bindings: describe_bindings(caller.bindings()),
             needs_setup: self.access.needs_setup(),
             development_mode: self.access.is_development(),
+            offers_oidc: self.access.policy().sso.oidc.is_enabled(),
+            sso_expires_at: caller.account().and_then(Account::sso_expiry),
             read_only: rejection.map(|reason| reason.to_string()),
-            session_token: session.map(|(session_token, account)| session_token.extend(&account, wall_time())),
+            session_token: session.map(|(session_token, account)| session_token.extend(&account, wall_time()).into()),
         })
     }
 
     /// Starts a session.
     pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
         self.check_accounts_enabled()?;
+        if let Some(name) = self.access.ldap_name(&request.name, request.password.expose()) {
+            let login = self
+                .access
+                .log_in_with_ldap(caller.origin(), name, request.password.expose());
+            let (user, session_token) = login.await?;
+            return Ok(new_login(&user, session_token));
+        }
         let (known, session_token) = self
             .access
-            .log_in(caller.origin(), &request.name, &request.password)
+            .log_in(caller.origin(), &request.name, request.password.expose())
             .await?;
         let (user, session_token) = known
             .account()
@@ -230,7 +261,7 @@ impl Operations {
     /// Ends a session on all members.
     pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<ClosedSession> {
         // Each round is lost only to another logout of the same account.
-        while let Some((session_token, account)) = self.verify_session_token(caller, request.session_token.as_deref()) {
+        while let Some((session_token, account)) = self.verify_session_token(caller, request.session_token.as_ref()) {
             let write = self.member.read(|state| session_token.end(&account, state))?;
             let command = caller.command(CommandAction::WriteRecord(write));
             match self.member.propose(command).await?.result {
@@ -248,12 +279,15 @@ impl Operations {
     /// # Errors
     /// If the password is too short or too long, if the name belongs to a user with another role, or if the member
     /// cannot write.
-    pub async fn create_first_administrator(&self, name: &str, password: String) -> OperationResult<()> {
+    pub async fn create_first_administrator(&self, name: &str, password: Secret) -> OperationResult<()> {
         let mut user = new_account(AccountKind::User, name)?;
         user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, _) = self.set_password(user, password, None).await?;
         let change = AuditedChange {
-            note: Some(AuditNote::new(AuditEvent::SetupCompleted(audited(&user)), None)),
+            note: Some(AuditNote::new(
+                AuditEvent::SetupCompleted(audited(&user.name, &user.bindings)),
+                None,
+            )),
             ..record_change([user.save()])
         };
         let command = Command::of_server(CommandAction::Audited(Box::new(change)));
@@ -301,7 +335,7 @@ impl Operations {
 
     fn find_accounts(&self, kind: AccountKind, search: Option<&str>) -> Vec<Account> {
         let words = SearchWords::new(search);
-        let mut accounts = self.member.read(|state| Account::all(state, kind));
+        let mut accounts = Account::all(&self.member.clone_state(), kind);
         accounts.retain(|account| words.occur_in(&account.name));
         accounts
     }
@@ -316,13 +350,13 @@ impl Operations {
     async fn set_password(
         &self,
         mut user: Account,
-        password: String,
+        password: Secret,
         digest_md5: Option<bool>,
     ) -> OperationResult<(Account, SessionKey)> {
-        if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
+        if !(1..=MAX_PASSWORD_BYTES).contains(&password.expose().len()) {
             return Err(invalid_password());
         }
-        user.has_short_password = password.len() < MIN_PASSWORD_BYTES;
+        user.has_short_password = password.expose().chars().count() < MIN_PASSWORD_CHARS;
         check_password_strength(&user)?;
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
         let changed = self.access.set_password(user, password, digest_md5).await;
@@ -351,7 +385,18 @@ impl Operations {
                 name = name
             )));
         }
-        let note = AuditNote::new(event(audited(account)), reason.as_deref());
+        let note = AuditNote::new(event(audited(name, &account.bindings)), reason.as_deref());
+        self.commit_account_change(caller, note, name, writes).await
+    }
+
+    /// Commits conditional writes to the account or group `name`.
+    async fn commit_account_change(
+        &self,
+        caller: &Caller,
+        note: AuditNote,
+        name: &str,
+        writes: Vec<RecordWrite>,
+    ) -> OperationResult<()> {
         match self.commit(caller, note, record_change(writes)).await? {
             Ok(_) => Ok(()),
             Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(
@@ -363,7 +408,8 @@ impl Operations {
         }
     }
 
-    fn verify_session_token(&self, caller: &Caller, session_token: Option<&str>) -> Option<(SessionToken, Account)> {
-        self.access.verify_session_token(caller.account().and(session_token)?)
+    fn verify_session_token(&self, caller: &Caller, session_token: Option<&Secret>) -> Option<(SessionToken, Account)> {
+        self.access
+            .verify_session_token(caller.account().and(session_token)?.expose())
     }
 }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use orana_access::{AccountKind, Caller, Role, RoleBinding};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, PermissionDecision};
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId};
+use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, Snapshot};
 use orana_core::NamespaceId;
 
 use super::bindings::{describe_binding, describe_role};
-use crate::inventory::parse_namespace;
+use crate::inventory::{ServiceRef, parse_namespace};
 use crate::{OperationError, OperationResult, Operations};
 
 fn needed_role(permission: Permission) -> Role {
@@ -22,16 +22,46 @@ fn needed_role(permission: Permission) -> Role {
     }
 }
 
-/// The path by which scopes know the resource of a request.
-fn resource_path(request: &CheckPermission, namespace: &NamespaceId) -> OperationResult<String> {
+/// What a request asks about.
+enum Resource {
+    /// Its applications' accounts have permissions, too.
+    Service(Arc<Service>),
+    /// With the services whose rule it can be.
+    Config(ConfigId, Vec<Arc<Service>>),
+    Path(NamespaceId, String),
+}
+
+impl Resource {
+    /// Whether the caller may read it, and whether it may change it.
+    fn access(&self, caller: &Caller) -> (bool, bool) {
+        match self {
+            Resource::Service(service) => (service.is_visible(caller), service.is_writable(caller)),
+            Resource::Config(id, services) => (id.is_visible(services, caller), id.is_writable(services, caller)),
+            Resource::Path(namespace, path) => (caller.sees(namespace, path), caller.may_write(namespace, path)),
+        }
+    }
+}
+
+fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> OperationResult<Resource> {
+    let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE))?;
     let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
     let Some(resource) = &request.resource else {
-        return Ok("/".to_owned());
+        return Ok(Resource::Path(namespace, "/".to_owned()));
     };
     match resource.split_once(':') {
-        Some(("service", name)) => Ok(ServiceId::new(namespace, group, name).directory().path.to_string()),
-        Some(("config", data_id)) => Ok(ConfigId::new(namespace, group, data_id)?.path()),
-        Some(("path", path)) if path.starts_with('/') => Ok(path.to_owned()),
+        Some(("service", name)) => {
+            let found = ServiceRef::new(name, &Some(namespace.to_string()), &request.group)
+                .find_all(snapshot)
+                .pop();
+            let path = ServiceId::new(&namespace, group, name).directory().path.to_string();
+            Ok(found.map_or(Resource::Path(namespace, path), Resource::Service))
+        }
+        Some(("config", data_id)) => {
+            let id = ConfigId::new(&namespace, group, data_id)?;
+            let services = snapshot.named_by_rule(&id);
+            Ok(Resource::Config(id, services))
+        }
+        Some(("path", path)) if path.starts_with('/') => Ok(Resource::Path(namespace, path.to_owned())),
         _ => Err(OperationError::field(
             "resource",
             "expected `service:NAME`, `config:DATA_ID` or `path:/PATH`",
@@ -40,13 +70,7 @@ fn resource_path(request: &CheckPermission, namespace: &NamespaceId) -> Operatio
 }
 
 /// Asks the checks that real requests use, as if `subject` had only this binding.
-fn effect_of(
-    subject: &Caller,
-    binding: &RoleBinding,
-    permission: Permission,
-    namespace: &str,
-    path: &str,
-) -> BindingEffect {
+fn effect_of(subject: &Caller, binding: &RoleBinding, permission: Permission, resource: &Resource) -> BindingEffect {
     let role = match (permission, binding.role) {
         (Permission::Drain, Role::Drainer) => Role::Drainer,
         _ => needed_role(permission),
@@ -56,10 +80,8 @@ fn effect_of(
     }
     let caller = subject.with_only(binding).acting_as(role);
     let only_reads = matches!(permission, Permission::Read | Permission::ReadSecrets);
-    match (
-        caller.sees(namespace, path),
-        only_reads || caller.may_write(namespace, path),
-    ) {
+    let (may_read, may_write) = resource.access(&caller);
+    match (may_read, only_reads || may_write) {
         (true, true) => BindingEffect::Allows,
         (true, false) => BindingEffect::ReadOnly,
         (false, _) => BindingEffect::OutOfScope,
@@ -75,7 +97,7 @@ impl Operations {
     ) -> OperationResult<PermissionDecision> {
         let other = match (&request.user, &request.service_account) {
             (None, None) => None,
-            (Some(name), None) => Some((AccountKind::User, name)),
+            (Some(name), None) => Some((AccountKind::of_user(name), name)),
             (None, Some(name)) => Some((AccountKind::Service, name)),
             (Some(_), Some(_)) => return Err(OperationError::field("user", "use either this or `service_account`")),
         };
@@ -86,11 +108,10 @@ impl Operations {
             }
             None => caller.clone(),
         };
-        let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE))?;
-        let path = resource_path(&request, &namespace)?;
+        let resource = find_resource(&self.catalog.view(&subject.acting_as(Role::Drainer)).await?, &request)?;
         let decide = |binding| BindingDecision {
             binding: describe_binding(binding),
-            effect: effect_of(&subject, binding, request.permission, &namespace, &path),
+            effect: effect_of(&subject, binding, request.permission, &resource),
         };
         let bindings: Vec<BindingDecision> = subject.bindings().iter().map(decide).collect();
         Ok(PermissionDecision {

@@ -141,7 +141,7 @@ impl Operations {
             .await?;
         Ok(NewToken {
             account: self.describe_service_account(&account),
-            token,
+            token: token.into(),
         })
     }
 

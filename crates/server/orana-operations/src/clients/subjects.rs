@@ -3,14 +3,15 @@
 
 use std::sync::Arc;
 
-use orana_access::Caller;
+use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{Config, ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
+use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
 
+use super::near_match::RequestedName;
 use crate::tree::permissions;
 
 /// One subject, shared by all clients of a member that follow it.
@@ -22,11 +23,50 @@ pub(super) struct ResolvedSubject {
     pub(super) revision: i64,
     /// The path, if it is a watch of a ZooKeeper client.
     pub(super) node: Option<Arc<str>>,
+    /// `None` if the subject does not tell what the client wants, or if it is normal to get nothing.
+    pub(super) lookup: Option<NameLookup>,
+    /// Whether its last change is so old that a client that lacks it is stale.
+    pub(super) is_settled: bool,
+}
+
+/// A name that a client needs.
+#[derive(Clone, Debug)]
+pub(super) struct NameLookup {
+    pub(super) name: RequestedName,
+    /// Whether it has instances or content.
+    pub(super) is_answered: bool,
+}
+
+/// Dubbo asks for rules, mappings and `dubbo.properties`, which are all optional. Its settings can move them to any group.
+pub(super) fn is_read_by_dubbo(id: &ConfigId) -> bool {
+    subject_of_key(&id.data_id) != &*id.data_id || id.is_generated() || *id.data_id == *"dubbo.properties"
+}
+
+impl NameLookup {
+    /// Dubbo also subscribes to wildcards, to other categories, and to the names that version 2.7.3 used.
+    pub(super) fn of_service(id: &ServiceId, is_answered: bool) -> Option<NameLookup> {
+        let is_exact = match id.key() {
+            Some(_) => id.name.starts_with("providers:") && !id.name.contains(['*', ',']),
+            None => !id.name.contains(':'),
+        };
+        is_exact.then(|| NameLookup {
+            name: RequestedName::Service(id.clone()),
+            is_answered,
+        })
+    }
+
+    fn of_config(id: &ConfigId, is_answered: bool) -> Option<NameLookup> {
+        (!is_read_by_dubbo(id)).then(|| NameLookup {
+            name: RequestedName::Config(id.clone()),
+            is_answered,
+        })
+    }
 }
 
 pub(super) struct SubjectResolver<'s> {
     snapshot: &'s Snapshot,
     caller: &'s Caller,
+    settled_revision: Option<i64>,
 }
 
 pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
@@ -40,6 +80,10 @@ pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientU
         state: None,
         instances: None,
         since: None,
+        connection: String::new(),
+        version: None,
+        rejection: None,
+        near_match: None,
     }
 }
 
@@ -92,13 +136,23 @@ impl ResolvedSubject {
             row,
             revision,
             node: None,
+            lookup: None,
+            is_settled: false,
         }
     }
 }
 
 impl<'s> SubjectResolver<'s> {
-    pub(super) fn new(snapshot: &'s Snapshot, caller: &'s Caller) -> SubjectResolver<'s> {
-        SubjectResolver { snapshot, caller }
+    pub(super) fn new(
+        snapshot: &'s Snapshot,
+        caller: &'s Caller,
+        settled_revision: Option<i64>,
+    ) -> SubjectResolver<'s> {
+        SubjectResolver {
+            snapshot,
+            caller,
+            settled_revision,
+        }
     }
 
     /// A directory can have several versions of a service, so one subject can have several rows.
@@ -125,33 +179,51 @@ impl<'s> SubjectResolver<'s> {
         let in_directory = self.snapshot.in_directory(directory);
         let subscribed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
         let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
+        // A watch of an interface's directory covers all its versions, so it does not tell which one the client wants.
+        let is_exact = name.is_some() || tree::category_of_directory(&directory.path).is_none();
+        // A mapping without metadata can stand for any version.
+        let has_unconfirmed = self
+            .snapshot
+            .in_directory(directory)
+            .any(|service| service.unconfirmed > 0);
+        let lookup = |id: &ServiceId, providers: usize| {
+            NameLookup::of_service(id, providers > 0 || has_unconfirmed).filter(|_| is_exact)
+        };
         if subscribed.is_empty() && self.caller.sees(&directory.namespace, &directory.path) {
+            let id = missing_service(directory, name);
             let row = ClientUse {
                 service: None,
                 state: Some(UseState::Missing),
-                ..service_use(UseKind::Subscribes, &missing_service(directory, name))
+                ..service_use(UseKind::Subscribes, &id)
             };
-            return vec![ResolvedSubject::new(row, 0)];
+            return vec![ResolvedSubject {
+                lookup: lookup(&id, 0),
+                ..ResolvedSubject::new(row, 0)
+            }];
         }
-        let visible = subscribed.into_iter().filter(|service| service.is_visible(self.caller));
-        let resolved = visible.map(|service| {
+        let resolved = subscribed.into_iter().map(|service| {
             let row = ClientUse {
                 state: Some(UseState::Current),
                 instances: Some(service.serving),
                 ..service_use(UseKind::Subscribes, &service.id)
             };
-            ResolvedSubject::new(row, service.revision)
+            ResolvedSubject {
+                lookup: lookup(&service.id, service.provider_count()),
+                is_settled: Some(service.revision) <= self.settled_revision,
+                ..ResolvedSubject::new(row, service.revision)
+            }
         });
         resolved.collect()
     }
 
     fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
-        if !id.is_visible(&self.snapshot.named_by_rule(id), self.caller) {
+        if !self.snapshot.shows_config(id) {
             return None;
         }
         // A corrupted record exists, too.
-        let is_missing = Config::read(&self.snapshot.state, id).is_ok_and(|config| !config.exists());
-        let row = ClientUse {
+        let config = self.snapshot.config(id).ok();
+        let is_missing = config.as_ref().is_some_and(|config| !config.exists());
+        let mut row = ClientUse {
             group: Some(id.group.to_string()),
             state: Some(if is_missing {
                 UseState::Missing
@@ -160,8 +232,30 @@ impl<'s> SubjectResolver<'s> {
             }),
             ..plain_use(UseKind::Listens, &id.namespace, id.display_data_id())
         };
-        // Protocol adapters name a revision only for a listener that is behind.
-        Some(ResolvedSubject::new(row, i64::MAX))
+        let mut is_settled = false;
+        if let Some(config) = config.filter(|config| config.exists()) {
+            let changes = config
+                .canary
+                .iter()
+                .map(|release| release.changed)
+                .chain([config.changed]);
+            is_settled = changes.max().map(|zxid| zxid.0) <= self.settled_revision;
+            // During a canary release, listeners hold different versions.
+            if config.canary.is_empty() {
+                let state = self.snapshot.state();
+                row.version = state
+                    .versions(&id.history_path(state))
+                    .next()
+                    .map(|newest| newest.number);
+                row.since = config.current.map(|current| current.modified_at);
+            }
+        }
+        Some(ResolvedSubject {
+            lookup: NameLookup::of_config(id, !is_missing),
+            is_settled,
+            // Protocol adapters name a revision only for a listener that is behind.
+            ..ResolvedSubject::new(row, i64::MAX)
+        })
     }
 
     fn node(&self, path: &str) -> Vec<ResolvedSubject> {
@@ -171,10 +265,10 @@ impl<'s> SubjectResolver<'s> {
         if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));
         }
-        let shown = permissions::shown_path(&self.snapshot.state, path, self.caller);
+        let shown = permissions::shown_path(self.snapshot.state(), path, self.caller);
         Vec::from_iter(shown.map(|shown| {
             let row = ClientUse {
-                state: self.snapshot.state.node(path).is_none().then_some(UseState::Missing),
+                state: self.snapshot.state().node(path).is_none().then_some(UseState::Missing),
                 ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
             };
             ResolvedSubject::new(row, 0)

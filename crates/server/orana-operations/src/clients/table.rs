@@ -11,12 +11,15 @@ use ahash::RandomState;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
-use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, Snapshot};
+use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, ServiceId, Snapshot};
 use orana_core::Timestamp;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Address, ClientProtocol, LeaseId};
 
-use super::subjects::{ResolvedSubject, SubjectResolver, service_use};
+use super::near_match::RequestedName;
+use super::processes::ConnectionFacts;
+use super::subjects::{NameLookup, ResolvedSubject, SubjectResolver, service_use};
+use super::unresolved::ProcessRequests;
 use crate::inventory::{describe_protocol_kind, may_read_details};
 use crate::monitor::is_monitor_interface;
 use crate::search_words::SearchWords;
@@ -33,7 +36,8 @@ pub(crate) struct KnownClient {
     kind: ClientKind,
     label: ClientLabel,
     member: Option<String>,
-    since: Option<Timestamp>,
+    reported_host: Option<String>,
+    pub(super) since: Option<Timestamp>,
     /// That of its connection.
     pub(crate) lease: Option<LeaseId>,
     /// Those of its registrations.
@@ -62,16 +66,15 @@ struct ClientKey {
 struct ClientSubscription {
     subject: Arc<ResolvedSubject>,
     is_behind: bool,
+    /// Why it is behind, if it has rejected the latest version.
+    rejection: Option<String>,
 }
 
 #[derive(Default)]
 struct TableBuilder {
     clients: Vec<KnownClient>,
     by_key: HashMap<ClientKey, usize, RandomState>,
-    /// `None` for a client that the table leaves out.
-    by_lease: HashMap<LeaseId, Option<usize>, RandomState>,
-    /// Limits the table to the clients at this address.
-    address: Option<Address<'static>>,
+    by_lease: HashMap<LeaseId, usize, RandomState>,
 }
 
 fn kind_of_connection(protocol: ProtocolKind, port: u16) -> ClientKind {
@@ -105,6 +108,19 @@ impl RegisteredUse {
         provider.filter(|_| self.kind == UseKind::Registers)
     }
 
+    /// The service that a consumer asks for.
+    fn request(&self) -> Option<NameLookup> {
+        NameLookup::of_service(&self.service.id, self.service.provider_count() > 0)
+            .filter(|_| self.kind == UseKind::Calls)
+    }
+
+    fn instance(&self) -> Option<&Instance> {
+        match self.kind {
+            UseKind::Calls => self.service.registered_consumers.get(self.position),
+            _ => self.provider(),
+        }
+    }
+
     fn describe(&self) -> ClientUse {
         let state = |provider: &Instance| {
             if provider.is_serving() {
@@ -117,24 +133,22 @@ impl RegisteredUse {
             since: Some(self.since),
             address: self.provider().map(|provider| provider.address.to_string()),
             state: self.provider().map(state),
+            instances: (self.kind == UseKind::Calls).then_some(self.service.serving),
             ..service_use(self.kind, &self.service.id)
         }
     }
 }
 
 impl ClientTable {
-    /// With `address`, the table has only the clients there.
+    /// A client that lacks a change up to `settled_revision` is stale.
     pub(super) fn new(
         responses: Vec<MemberClients>,
-        address: Option<Address<'static>>,
+        settled_revision: Option<i64>,
         snapshot: &Snapshot,
         caller: &Caller,
     ) -> ClientTable {
-        let resolver = SubjectResolver::new(snapshot, caller);
-        let mut builder = TableBuilder {
-            address,
-            ..TableBuilder::default()
-        };
+        let resolver = SubjectResolver::new(snapshot, caller, settled_revision);
+        let mut builder = TableBuilder::default();
         let mut unresponsive_members = Vec::new();
         for response in responses {
             match response.report {
@@ -142,8 +156,8 @@ impl ClientTable {
                 None => unresponsive_members.push(response.address),
             }
         }
-        let readable = |service: &&Arc<Service>| service.is_visible(caller) && may_read_details(service, caller);
-        for service in snapshot.services.iter().filter(readable) {
+        let readable = |service: &&Arc<Service>| may_read_details(service, caller);
+        for service in snapshot.services().filter(readable) {
             for (position, instance) in service.instances.iter().enumerate() {
                 builder.add_instance(service, position, instance, UseKind::Registers);
             }
@@ -184,11 +198,6 @@ impl ClientTable {
 }
 
 impl TableBuilder {
-    fn is_wanted(&self, host: &str, port: u16) -> bool {
-        let address = self.address.as_ref();
-        address.is_none_or(|address| address.host == host && [0, port].contains(&address.port))
-    }
-
     /// The position of a client, which is added if it is new.
     fn position(&mut self, key: ClientKey, kind: ClientKind) -> usize {
         let clients = &mut self.clients;
@@ -198,6 +207,7 @@ impl TableBuilder {
                 kind,
                 label: ClientLabel::default(),
                 member: None,
+                reported_host: None,
                 since: None,
                 lease: None,
                 registration_leases: Vec::new(),
@@ -217,26 +227,29 @@ impl TableBuilder {
                 host: reported.address.ip().to_canonical().to_string(),
                 port: reported.address.port(),
             };
-            if !self.is_wanted(&key.host, key.port) {
-                self.by_lease.extend(reported.lease.map(|lease| (lease, None)));
-                continue;
-            }
             let position = self.position(key, kind_of_connection(reported.protocol, reported.address.port()));
-            self.by_lease
-                .extend(reported.lease.map(|lease| (lease, Some(position))));
+            self.by_lease.extend(reported.lease.map(|lease| (lease, position)));
             let client = &mut self.clients[position];
             client.add_label(reported.label);
             client.member.get_or_insert_with(|| member.to_owned());
-            client.since = reported.connected_at;
+            client.reported_host = reported.reported_host;
+            // A host can poll several members.
+            client.since = client.since.into_iter().chain(reported.connected_at).min();
             client.lease = reported.lease;
             for entry in reported.subscriptions {
+                let rejected = reported
+                    .rejections
+                    .iter()
+                    .find(|(subject, _)| *subject == entry.subject);
                 let resolved = subjects.get(entry.subject).into_iter().flatten();
                 client.subscriptions.extend(resolved.map(|subject| ClientSubscription {
                     is_behind: entry.revision.is_some_and(|revision| revision < subject.revision),
+                    rejection: rejected.map(|(_, reason)| reason.clone()),
                     subject: subject.clone(),
                 }));
             }
             client.remove_repeated_subscriptions();
+            client.add_label_of_migration_rule();
         }
     }
 
@@ -272,10 +285,7 @@ impl TableBuilder {
         lease: LeaseId,
     ) -> Option<usize> {
         if let Some(position) = self.by_lease.get(&lease) {
-            return *position;
-        }
-        if !self.is_wanted(&instance.address.host, 0) {
-            return None;
+            return Some(*position);
         }
         // The server holds the lease of its own monitor service.
         if service
@@ -307,9 +317,93 @@ impl KnownClient {
         Address::new(&self.key.host, self.key.port)
     }
 
-    /// `address` is a host, with or without a port.
-    pub(super) fn is_at(&self, address: &str) -> bool {
-        Address::parse(address).covers(&self.address())
+    /// Whether it connects from this address, has registered it, or has reported its host.
+    pub(super) fn is_at(&self, address: &Address<'_>) -> bool {
+        let mut providers = self.registered.iter().filter_map(RegisteredUse::provider);
+        address.covers(&self.address())
+            || (address.port == 0 && address.host == self.own_host())
+            || providers.any(|provider| address.covers(&provider.address))
+    }
+
+    /// The host from which the member sees it connect.
+    pub(super) fn peer_host(&self) -> &str {
+        &self.key.host
+    }
+
+    /// The host of its process. Behind NAT or a proxy, only the client knows it.
+    fn own_host(&self) -> &str {
+        let registered = self.registered.first().and_then(RegisteredUse::instance);
+        let registered = registered.map(|instance| &*instance.address.host);
+        self.reported_host.as_deref().or(registered).unwrap_or(&self.key.host)
+    }
+
+    pub(super) fn sdk(&self) -> Option<&str> {
+        self.label.version.as_deref()
+    }
+
+    pub(super) fn use_count(&self) -> usize {
+        1 + self.subscriptions.len() + self.registered.len()
+    }
+
+    pub(super) fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.rows().map(|(_, namespace)| namespace)
+    }
+
+    pub(super) fn facts(&self) -> ConnectionFacts<'_> {
+        let rows = self.subscriptions.iter().map(|subscription| &subscription.subject.row);
+        let configs = rows.filter(|row| row.kind == UseKind::Listens && self.label.application.is_none());
+        ConnectionFacts {
+            host: self.own_host(),
+            application: self.label.application.as_deref(),
+            data_ids: configs.map(|row| row.name.as_str()).collect(),
+        }
+    }
+
+    pub(super) fn add_requests(&self, requests: &mut ProcessRequests) {
+        let subscribed = self.subscriptions.iter().filter_map(|one| one.subject.lookup.clone());
+        for lookup in subscribed.chain(self.registered.iter().filter_map(RegisteredUse::request)) {
+            if lookup.is_answered {
+                requests.answered.insert(lookup.name);
+            } else {
+                requests.unanswered.insert(lookup.name);
+            }
+        }
+    }
+
+    /// The interfaces that it calls with Dubbo 2, although only applications provide them, each with such an application.
+    pub(super) fn unreachable_interfaces(&self) -> impl Iterator<Item = (ServiceId, ServiceId)> {
+        self.registered.iter().filter_map(|used| {
+            let service = &used.service;
+            if !service.instances.is_empty() || !used.instance()?.release().starts_with("2.") {
+                return None;
+            }
+            let provider = service.mapped_providers.iter().find(|mapped| mapped.is_confirmed)?;
+            let ServiceId { namespace, group, .. } = &service.id;
+            let application = ServiceId::new(namespace, group, provider.instance().application());
+            // Dubbo 2.7 can opt in to application-level discovery.
+            let mut subscriptions = self.subscriptions.iter().map(|one| &one.subject.row);
+            let subscribes = subscriptions.any(|row| row.name == *application.name);
+            (!subscribes).then(|| (service.id.clone(), application))
+        })
+    }
+
+    /// What it has lacked for more than a minute. A stream has no acknowledgments, so nothing is known about it.
+    pub(super) fn stale_uses(&self) -> impl Iterator<Item = &ClientUse> {
+        let stale = self
+            .subscriptions
+            .iter()
+            .filter(|one| one.is_behind && one.subject.is_settled);
+        stale
+            .filter(|one| self.kind != ClientKind::Stream || one.rejection.is_some())
+            .map(|one| &one.subject.row)
+    }
+
+    /// The namespace and address of each instance that it has registered together with another client.
+    pub(super) fn shared_addresses(&self) -> impl Iterator<Item = (&str, String)> {
+        self.registered.iter().filter_map(|used| {
+            let provider = used.provider().filter(|provider| provider.registrations.len() > 1)?;
+            Some((&*used.service.id.namespace, provider.address.to_string()))
+        })
     }
 
     pub(crate) fn holds(&self, lease: LeaseId) -> bool {
@@ -325,7 +419,7 @@ impl KnownClient {
         self.rows().next().is_none()
     }
 
-    /// Searches its id, what it has said about itself, and the addresses that it has registered.
+    /// Searches its id, what it has said about itself, the addresses that it has registered, and the names that it asks for.
     pub(super) fn has_words(&self, words: &SearchWords) -> bool {
         if words.is_empty() {
             return true;
@@ -333,6 +427,8 @@ impl KnownClient {
         let providers = self.registered.iter().filter_map(RegisteredUse::provider);
         let mut texts = BTreeSet::from_iter(providers.map(|provider| provider.address.to_string()));
         texts.insert(self.id());
+        texts.extend(self.reported_host.clone());
+        texts.extend(self.subscriptions.iter().map(|one| one.subject.row.name.clone()));
         texts.extend(self.label.application.clone());
         texts.extend(self.label.version.clone());
         words.occur_in(&Vec::from_iter(texts).join(" "))
@@ -345,7 +441,7 @@ impl KnownClient {
             rows.filter(|(_, used)| namespace.is_none_or(|namespace| *used == namespace))
                 .count()
         };
-        let namespaces: BTreeSet<&str> = self.rows().map(|(_, used)| used).collect();
+        let namespaces: BTreeSet<&str> = self.namespaces().collect();
         Client {
             id: self.id(),
             host: self.key.host.clone(),
@@ -376,18 +472,27 @@ impl KnownClient {
         behind.filter(is_counted).count()
     }
 
-    /// All that it registers and follows, with its own state of each.
-    pub(super) fn uses(&self) -> Vec<ClientUse> {
+    /// All that it registers and subscribes to, with its own state of each and the name that it has asked for.
+    pub(super) fn uses(&self) -> impl Iterator<Item = (ClientUse, Option<RequestedName>)> {
         let subscribed = self.subscriptions.iter().map(|subscription| {
             let mut row = subscription.subject.row.clone();
             if subscription.is_behind {
                 row.state = Some(UseState::Behind);
+                row.version = None;
+                row.since = None;
             }
-            row
+            if subscription.rejection.is_some() {
+                row.state = Some(UseState::Rejected);
+                row.rejection.clone_from(&subscription.rejection);
+            }
+            (row, subscription.subject.lookup.clone())
         });
-        subscribed
-            .chain(self.registered.iter().map(RegisteredUse::describe))
-            .collect()
+        let registered = self.registered.iter().map(|used| (used.describe(), used.request()));
+        let id = self.id();
+        subscribed.chain(registered).map(move |(row, lookup)| {
+            let connection = id.clone();
+            (ClientUse { connection, ..row }, lookup.map(|lookup| lookup.name))
+        })
     }
 
     /// The kind and the namespace of each of its uses.
@@ -410,6 +515,15 @@ impl KnownClient {
                 format!("Dubbo {release}")
             };
             self.add_label(ClientLabel::new(instance.application(), &sdk));
+        }
+    }
+
+    /// A Dubbo 3 consumer neither names nor registers itself, but it listens to the rule `APPLICATION.migration`.
+    fn add_label_of_migration_rule(&mut self) {
+        let rows = self.subscriptions.iter().map(|one| &one.subject.row);
+        let mut data_ids = rows.filter(|row| row.kind == UseKind::Listens);
+        if let Some(application) = data_ids.find_map(|row| row.name.strip_suffix(".migration")) {
+            self.add_label(ClientLabel::new(application, ""));
         }
     }
 

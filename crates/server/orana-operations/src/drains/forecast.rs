@@ -1,5 +1,5 @@
-//! What a drain would leave of its services. Copies of other sites wait outside of the lists, and only the state
-//! knows when it shows them. So the drain is tried on a clone of the state.
+//! Predicts which instances a drain would leave its services with. Copies from other sites are unlisted until they are
+//! needed, and only the state knows when that is. So the drain is tried on a clone of the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,7 +10,6 @@ use orana_catalog::{
 use orana_core::Category;
 use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
 
-use super::drain_change;
 use super::target::DrainTarget;
 
 pub(super) struct DrainForecast {
@@ -48,12 +47,12 @@ impl DrainForecast {
             services: Vec::new(),
             drained: BTreeMap::new(),
         };
-        for service in snapshot.services.iter() {
+        for service in snapshot.services() {
             if service.instances.iter().any(|one| forecast.covers(service, one)) {
                 forecast.services.push(Arc::clone(service));
             }
         }
-        let has_links = !LinkRecord::names_with_lease(&snapshot.state).is_empty();
+        let has_links = !LinkRecord::names_with_lease(snapshot.state()).is_empty();
         if has_links {
             let interfaces = forecast.interfaces_of_emptied_applications(snapshot);
             forecast.services.extend(interfaces);
@@ -71,7 +70,7 @@ impl DrainForecast {
         let emptied = self.services.iter().filter(|one| self.needs_other_site(one));
         let emptied: BTreeSet<&ServiceDirectory> = emptied.map(|service| service.id.directory()).collect();
         let mut interfaces = Vec::new();
-        for service in snapshot.services.iter() {
+        for service in snapshot.services() {
             if mapped_directories(service).any(|one| emptied.contains(&one)) && self.needs_other_site(service) {
                 interfaces.push(Arc::clone(service));
             }
@@ -80,7 +79,7 @@ impl DrainForecast {
     }
 
     fn try_drain(&self, snapshot: &Snapshot, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
-        let mut state = snapshot.state.clone();
+        let mut state = snapshot.state().clone();
         let mut actions = Vec::new();
         for site in LinkRecord::names_with_lease(&state) {
             if !answering.contains(&site) {
@@ -88,13 +87,12 @@ impl DrainForecast {
             }
         }
         for target in &self.targets {
-            let id = target.id();
-            let record = RecordWrite::new(Area::Drains, &[&id], Some(Vec::new()));
-            let change = drain_change(snapshot, &id, vec![record]);
+            let record = RecordWrite::new(Area::Drains, &[&target.id()], Some(Vec::new()));
+            let change = target.change(snapshot, vec![record]);
             actions.push(CommandAction::Audited(change.into()));
         }
         for action in actions {
-            // Only the end of a lease that has ended already can be rejected.
+            // The only command that can be rejected here is revoking a lease that has already ended.
             state.apply_command(&Command::of_server(action), &mut Vec::new());
         }
 
@@ -108,8 +106,11 @@ impl DrainForecast {
                 directories.insert(ServiceDirectory::new(&own.namespace, &consumers));
             }
         }
-        let services = Snapshot::of_directories(state, &directories).services;
-        services.iter().map(|one| (one.id.clone(), Arc::clone(one))).collect()
+        let drained = Snapshot::of_directories(state, &directories);
+        drained
+            .services()
+            .map(|one| (one.id.clone(), Arc::clone(one)))
+            .collect()
     }
 
     /// Whether the drain hides this provider of the service.

@@ -33,8 +33,8 @@ use orana_catalog::Snapshot;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::drain::DrainScope;
-use orana_state::{Address, Area, RecordWrite, RejectionReason, State, Zxid, drain};
+use orana_state::drain::DrainName;
+use orana_state::{Address, Area, RecordWrite, RejectionReason, State, Zxid};
 
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::record_change;
@@ -61,32 +61,19 @@ fn drain_sequence(state: &State) -> Zxid {
         .map_or(Zxid(0), |record| record.changed)
 }
 
-/// The change with the records that start or end the drain with this id.
-pub(crate) fn drain_change(snapshot: &Snapshot, id: &str, records: Vec<RecordWrite>) -> AuditedChange {
-    let (address, _) = drain::split_name(id);
-    if address == drain::WHOLE_SITE {
+/// The change that ends the drain with this id.
+pub(crate) fn end_of_drain(snapshot: &Snapshot, id: &str, removal: RecordWrite) -> AuditedChange {
+    let records = vec![removal];
+    match DrainRecord::read(snapshot.state(), id) {
+        Ok(Some(drain)) => DrainTarget::of_record(&drain).change(snapshot, records),
         // Without a scope, the state reads all directories.
-        return record_change(records);
-    }
-    let address = Address::parse(address);
-    let with_instances = snapshot.instances_at(&address).map(|(service, _)| service);
-    // The state needs only the address of an entry, so it also drains entries that the catalog cannot read.
-    let with_ignored = snapshot.services.iter().filter(|service| !service.ignored.is_empty());
-    let directories = with_instances
-        .chain(with_ignored)
-        .map(|service| service.id.directory().clone());
-    AuditedChange {
-        drain_scope: DrainScope {
-            directories: directories.collect(),
-            searched: Some(Zxid(snapshot.revision)),
-        },
-        ..record_change(records)
+        _ => record_change(records),
     }
 }
 
 /// Converts the name of a drain's record to the ID in its audit events.
 pub(crate) fn drain_id(record_name: &str) -> DrainId {
-    let (address, namespace) = drain::split_name(record_name);
+    let DrainName { address, namespace, .. } = DrainName::parse(record_name);
     DrainId {
         address: address.to_owned(),
         namespace: namespace.map(str::to_owned),
@@ -118,10 +105,8 @@ impl Operations {
     /// Lists the drained addresses.
     pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> OperationResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
-        let mut drains = self.member.read(DrainRecord::all).drains;
-        drains.retain(|drain| {
-            drain.is_visible(caller) && drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address)
-        });
+        let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
+        drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
         let selected = self.pages(&request).describing(&drains, DrainRecord::describe)?;
         Ok(DrainList {
             page: selected.page,
@@ -131,7 +116,7 @@ impl Operations {
 
     /// Takes an address out of all lists.
     pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
-        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?;
+        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?.unconfined();
         let target = self.confine_to_namespace(caller, target).await?;
         self.drain(caller, &target, &request).await
     }
@@ -143,7 +128,7 @@ impl Operations {
             return Ok(target);
         }
         self.catch_up_with_cluster().await?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.unrestricted_view().await?;
         let mut namespaces = BTreeSet::new();
         for (service, instance) in target.instances(&snapshot) {
             if is_own_instance(caller, service.id.directory(), instance.application()) {
@@ -177,25 +162,27 @@ impl Operations {
         target: &DrainTarget,
         request: &StartDrain,
     ) -> OperationResult<DrainStatus> {
-        let address = target.id();
         // A deployment may have just seen the replacement at another member.
         self.catch_up_with_cluster().await?;
-        // Each round is lost only to another drain that has succeeded.
-        loop {
+        // An attempt is repeated only if a concurrent drain has succeeded, so some drain always makes progress.
+        let address = loop {
             // Before the snapshot, whose services then include all drains up to this one.
             let sequence = self.member.read(drain_sequence);
-            let snapshot = self.catalog.snapshot().await?;
-            let record = self.decide_drain(&snapshot, caller, target, request).await?;
+            // An account may drain its own instances of an interface that it cannot read as a whole.
+            let snapshot = self.catalog.unrestricted_view().await?;
+            let target = target.confined_for(&snapshot, caller);
+            let address = target.id();
+            let record = self.decide_drain(&snapshot, caller, &target, request).await?;
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
-            let change = drain_change(&snapshot, &address, vec![record.save(), next]);
+            let change = target.change(&snapshot, vec![record.save(), next]);
             drop(snapshot);
             let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
             match self.commit(caller, note, change).await? {
-                Ok(_) => break,
+                Ok(_) => break address,
                 Err(RejectionReason::BadVersion) => {}
                 Err(rejection) => return Err(rejection.into()),
             }
-        }
+        };
         // Most subscribers read the new list within this time.
         tokio::time::sleep(POLL_INTERVAL).await;
         self.get_drain(
@@ -230,15 +217,11 @@ impl Operations {
 
     /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
     async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> OperationResult<String> {
-        let find = |state: &State| {
-            let id = target.find(state, caller)?;
-            OperationResult::Ok((state.record(Area::Drains, &[&id]).is_some(), id))
-        };
-        if let Ok((true, id)) = self.member.read(find) {
+        if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
             return Ok(id);
         }
         self.catch_up_with_cluster().await?;
-        self.member.read(find).map(|(_, id)| id)
+        self.member.read(|state| target.find(state, caller))
     }
 
     async fn catch_up_with_cluster(&self) -> OperationResult<()> {
@@ -254,9 +237,9 @@ impl Operations {
     /// Lists a drained address again.
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
-        let snapshot = self.catalog.snapshot().await?;
-        let address = target.find(&snapshot.state, caller)?;
-        let may_end = match DrainRecord::read(&snapshot.state, &address) {
+        let snapshot = self.catalog.unrestricted_view().await?;
+        let address = target.find(snapshot.state(), caller)?;
+        let may_end = match DrainRecord::read(snapshot.state(), &address) {
             Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
                 return Err(caller.reject_change(&address).into());
             }
@@ -267,12 +250,12 @@ impl Operations {
         if !may_end {
             return Err(not_drained(&address));
         }
-        let change = drain_change(&snapshot, &address, vec![DrainRecord::removal(&address)]);
+        let change = end_of_drain(&snapshot, &address, DrainRecord::removal(&address));
         drop(snapshot);
         let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, change).await??;
         Ok(EndedDrain {
-            namespace: address.split_once('@').map(|(_, namespace)| namespace.to_owned()),
+            namespace: DrainName::parse(&address).namespace.map(str::to_owned),
             address: target.address.to_string(),
             revision,
         })
@@ -288,7 +271,7 @@ impl Operations {
         namespace: Option<&str>,
     ) -> OperationResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
-        for drain in DrainRecord::all(&snapshot.state).drains {
+        for drain in DrainRecord::visible_to(snapshot.state(), caller).drains {
             let drained = Address::parse(&drain.address);
             let is_related = if drain.is_whole_site() {
                 snapshot
@@ -298,7 +281,7 @@ impl Operations {
                 drained.covers(address) || address.covers(&drained)
             };
             let holds = namespace.is_none_or(|id| drain.holds_in(id));
-            if holds && drain.is_visible(caller) && is_related {
+            if holds && is_related {
                 let progress = self.observe_drain(&drain).await;
                 found.push(self.describe_progress(caller, &drain, progress).await?);
             }
@@ -313,15 +296,13 @@ impl Operations {
         target: &DrainTarget,
         request: &StartDrain,
     ) -> OperationResult<DrainRecord> {
-        let address = target.id();
-        let is_foreign = target
-            .instances(snapshot)
-            .iter()
-            .any(|(service, instance)| !is_own_instance(caller, service.id.directory(), instance.application()));
+        // Errors name what the request has named.
+        let address = target.unconfined().id();
+        let is_foreign = target.instances(snapshot).is_empty() && !target.unconfined().instances(snapshot).is_empty();
         if is_foreign {
             return Err(caller.reject_foreign(&address).into());
         }
-        let existing = DrainRecord::read(&snapshot.state, &address)?;
+        let existing = DrainRecord::read(snapshot.state(), &target.id())?;
         let situation = DrainContext {
             author: caller.name(),
             is_limited: !caller.writes_everywhere(),

@@ -20,7 +20,7 @@ use crate::shorten;
 pub(super) struct DrainContext<'a> {
     /// The user, or the address of an anonymous client.
     pub(super) author: &'a str,
-    /// Whether the account of the author has patterns.
+    /// Whether scopes limit the author's account.
     pub(super) is_limited: bool,
     /// Whether the author has the role `drainer`.
     pub(super) is_drainer: bool,
@@ -28,7 +28,7 @@ pub(super) struct DrainContext<'a> {
     pub(super) site: Option<&'a str>,
     /// The drain that the address has already.
     pub(super) existing: Option<DrainRecord>,
-    /// Whether `existing` is outside the patterns of the author.
+    /// Whether `existing` is outside the author's scopes.
     pub(super) is_foreign: bool,
     pub(super) dubbo_apply_time: Duration,
     pub(super) plain_apply_time: Duration,
@@ -113,13 +113,14 @@ pub(super) fn plan_drain(
     let service_health = situation.existing.clone().filter(|existing| {
         request.until_exit && existing.processes.is_empty() && existing.until.is_none_or(|end| end > situation.now)
     });
-    // The subscribers of an earlier drain of the address may still have to learn of it.
+    // Subscribers may not have learned of an earlier drain of the same address yet.
     let existing = situation.existing.unwrap_or_default();
     let was_local = existing.concerns_followers();
     let mut directories = BTreeSet::from_iter(existing.directories);
     let mut record = DrainRecord {
         address: target.address.to_string(),
         namespace: target.namespace.clone(),
+        owner: target.confinement.as_ref().map(|confinement| confinement.owner.clone()),
         by: situation.author.to_owned(),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
         until: request.duration.map(|duration| situation.now + duration.0),

@@ -52,8 +52,9 @@ impl Operations {
         caller: &Caller,
         targets: Vec<DrainTarget>,
     ) -> OperationResult<DrainPreview> {
-        let snapshot = self.catalog.snapshot().await?;
-        let is_visible = |service: &Service| service.is_visible(caller) && may_read_details(service, caller);
+        let snapshot = self.catalog.view(caller).await?;
+        let targets = Vec::from_iter(targets.iter().map(DrainTarget::unconfined));
+        let is_visible = |service: &Service| may_read_details(service, caller);
         let mut vacant = Vec::new();
         let mut elsewhere = BTreeSet::new();
         for target in &targets {
@@ -61,7 +62,7 @@ impl Operations {
             if !target.is_whole_site() && !instances.iter().any(|(service, _)| is_visible(service)) {
                 vacant.push(target.address.to_string());
             }
-            elsewhere.extend(target.serves_elsewhere(&snapshot, caller));
+            elsewhere.extend(target.serves_elsewhere(&snapshot));
             // Each address reads all instances.
             tokio::task::yield_now().await;
         }

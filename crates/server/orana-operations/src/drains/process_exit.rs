@@ -16,7 +16,7 @@ use super::DrainRecord;
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a drain applies to a registration that may or may not belong to the drained process. It is longer than a
 /// deployment needs to wait for the drain and stop the process.
-const MAX_DOUBT: Duration = Duration::from_mins(3);
+const MAX_AMBIGUOUS_TIME: Duration = Duration::from_mins(3);
 /// Caps the deregistrations between two rounds of pruning. One that does not fit only prolongs a drain.
 const MAX_DEREGISTRATIONS: usize = 100_000;
 
@@ -47,7 +47,7 @@ pub(super) struct ProcessWatch {
     seen_at: Option<Timestamp>,
     seen_revision: Zxid,
     seen_leases: BTreeSet<LeaseId>,
-    in_doubt_since: Option<Timestamp>,
+    ambiguous_since: Option<Timestamp>,
 }
 
 impl InstanceObserver for Deregistrations {
@@ -106,16 +106,18 @@ impl ProcessWatch {
         self.seen_leases = leases;
 
         if is_still_registered {
-            self.in_doubt_since = None;
+            self.ambiguous_since = None;
             return None;
         }
         if running.iter().all(|process| process.reports_start) || (has_deregistered && is_new_connection) {
             return Some(EXITED);
         }
         if is_new_connection {
-            self.in_doubt_since.get_or_insert(now);
+            self.ambiguous_since.get_or_insert(now);
         }
-        let is_overdue = self.in_doubt_since.is_some_and(|since| now - since > MAX_DOUBT);
+        let is_overdue = self
+            .ambiguous_since
+            .is_some_and(|since| now - since > MAX_AMBIGUOUS_TIME);
         is_overdue.then_some("the address has registered again, and may belong to a new process")
     }
 }

@@ -1,4 +1,4 @@
-//! Finds out when all subscribers have the list without a drained instance, and when a drain is over.
+//! Determines when every subscriber has a list without the drained instance, and when a drain is over.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -126,7 +126,7 @@ impl DrainTimes {
         if is_pending {
             self.notified = None;
         }
-        // The clients that were missing cannot be expected back while a member turns them away.
+        // Missing clients cannot be expected to return while an overloaded member rejects them.
         self.notified
             .take_if(|notified| notified.at > now && report.has_overloaded_member);
         if self.notified.is_some_and(|notified| notified.is_verified) {
@@ -153,8 +153,7 @@ impl DrainTimes {
 /// The application of a subscriber: what it has said itself, or that of the consumer with its lease.
 fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
     let services = snapshot
-        .services
-        .iter()
+        .services()
         .filter(|service| drain.directories.contains(service.id.directory()));
     let mut consumers = services.flat_map(|service| service.registered_consumers.iter());
     let registered = subscriber.lease.and_then(|lease| {
@@ -173,7 +172,7 @@ fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscri
 fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
     let directories = BTreeSet::from_iter(&drain.directories);
     let mut sites = BTreeSet::new();
-    for service in snapshot.services.iter() {
+    for service in snapshot.services() {
         let is_affected = directories.contains(service.id.directory())
             && service.instances.iter().any(|instance| instance.is_drained);
         if !is_affected {
@@ -211,7 +210,7 @@ impl Operations {
     ) -> OperationResult<DrainConsumers> {
         let mut missing = Vec::new();
         if !progress.behind.is_empty() {
-            let snapshot = self.catalog.snapshot().await?;
+            let snapshot = self.catalog.unrestricted_view().await?;
             missing.extend(
                 progress
                     .behind
@@ -247,12 +246,12 @@ impl Operations {
         consumers.missing.truncate(MAX_LISTED);
         let mut taken_over_by = Vec::new();
         if !self.member.read(LinkRecord::names).is_empty() {
-            taken_over_by = sites_taking_over(&self.catalog.snapshot().await?, drain);
+            taken_over_by = sites_taking_over(&self.catalog.view(caller).await?, drain);
         }
         let mut serves_elsewhere = Vec::new();
-        if drain.namespace.is_some() {
-            let snapshot = self.catalog.snapshot().await?;
-            serves_elsewhere = DrainTarget::parse(&drain.id(), None)?.serves_elsewhere(&snapshot, caller);
+        if drain.namespace.is_some() || drain.owner.is_some() {
+            let snapshot = self.catalog.view(caller).await?;
+            serves_elsewhere = DrainTarget::of_record(drain).serves_elsewhere(&snapshot);
         }
         let state = progress.state;
         // A server without other members has no peer address.
@@ -302,11 +301,11 @@ impl Operations {
         if drain.processes.is_empty() {
             return Ok(None);
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.unrestricted_view().await?;
         let address = Address::parse(&drain.address);
         let registrations = snapshot
             .instances_at(&address)
-            .filter(|(service, _)| drain.holds_in(&service.id.namespace))
+            .filter(|(service, _)| drain.holds_for(service.id.directory()))
             .flat_map(|(_, instance)| &instance.registrations);
         let running = registrations.map(|registration| RunningProcess {
             started_at: registration.started_at,

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use orana_access::Caller;
+use orana_access::resources::application_path;
 use orana_api::drains::Drain;
-use orana_catalog::{CorruptRecord, application_directory};
+use orana_catalog::CorruptRecord;
 use orana_core::{NamespaceId, Timestamp};
+use orana_state::drain::DrainName;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid, drain};
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,9 @@ pub(crate) struct DrainRecord {
     /// The only namespace in which it holds. It is a part of the name of the record.
     #[serde(skip)]
     pub(super) namespace: Option<NamespaceId>,
+    /// The account that has started it, if it holds only in `directories`. It is a part of the name, too.
+    #[serde(skip)]
+    pub(super) owner: Option<String>,
     /// The name of this site, if the drain empties all of it.
     pub(super) whole_site: Option<String>,
     /// The other site to which all of its instances belong.
@@ -50,15 +55,7 @@ pub(crate) struct StoredDrains {
 /// service do not matter, because several applications can provide one interface.
 pub(super) fn is_own_instance(caller: &Caller, directory: &ServiceDirectory, application: &str) -> bool {
     caller.may_write(&directory.namespace, &directory.path)
-        || caller.may_write(&directory.namespace, &application_path(directory, application))
-}
-
-/// The place that patterns must allow for an application, in the group of `directory`.
-fn application_path(directory: &ServiceDirectory, application: &str) -> String {
-    match directory.path.split('/').nth(1) {
-        None | Some("dubbo") => application_directory(application).path.to_string(),
-        Some(root) => format!("/{root}/{application}"),
-    }
+        || caller.may_write(&directory.namespace, &application_path(&directory.path, application))
 }
 
 impl Record for DrainRecord {
@@ -69,10 +66,11 @@ impl Record for DrainRecord {
 impl DrainRecord {
     fn decode(record: RecordRef<'_>) -> Result<DrainRecord, CorruptRecord> {
         let stored = DrainRecord::from_bytes(&[record.name], record.data)?;
-        let (address, namespace) = drain::split_name(record.name);
+        let name = DrainName::parse(record.name);
         Ok(DrainRecord {
-            address: address.to_owned(),
-            namespace: namespace.map(NamespaceId::from_stored),
+            address: name.address.to_owned(),
+            namespace: name.namespace.map(NamespaceId::from_stored),
+            owner: name.owner.map(str::to_owned),
             created: record.created,
             changed: record.changed,
             at: record.changed_at,
@@ -87,14 +85,28 @@ impl DrainRecord {
 
     /// The name of its record.
     pub(crate) fn id(&self) -> String {
-        drain::name(&self.address, self.namespace.as_deref())
+        let name = DrainName {
+            address: &self.address,
+            namespace: self.namespace.as_deref(),
+            owner: self.owner.as_deref(),
+        };
+        name.to_string()
     }
 
     pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, CorruptRecord> {
         state.record(Area::Drains, &[id]).map(DrainRecord::decode).transpose()
     }
 
-    pub(crate) fn all(state: &State) -> StoredDrains {
+    /// The drains that the caller may see.
+    pub(crate) fn visible_to(state: &State, caller: &Caller) -> StoredDrains {
+        let mut stored = DrainRecord::unrestricted(state);
+        stored.drains.retain(|drain| drain.is_visible(caller));
+        stored.corrupt.retain(|_| caller.reads_everywhere());
+        stored
+    }
+
+    /// The drains of all accounts.
+    pub(crate) fn unrestricted(state: &State) -> StoredDrains {
         let mut stored = StoredDrains::default();
         for record in state.records(Area::Drains, &[]) {
             match DrainRecord::decode(record) {
@@ -127,12 +139,12 @@ impl DrainRecord {
         self.directories.iter().filter(move |directory| {
             let sees = |path: &str| caller.sees(&directory.namespace, path);
             let mut applications = self.applications.iter();
-            sees(&directory.path) || applications.any(|name| sees(&application_path(directory, name)))
+            sees(&directory.path) || applications.any(|name| sees(&application_path(&directory.path, name)))
         })
     }
 
-    /// An account with patterns sees a drain if it sees each of its services, or all of its applications.
-    pub(crate) fn is_visible(&self, caller: &Caller) -> bool {
+    /// An account with scopes sees a drain if it sees each of its services, or all of its applications.
+    pub(super) fn is_visible(&self, caller: &Caller) -> bool {
         caller.reads_everywhere() || self.is_granted(|namespace, path| caller.sees(namespace, path))
     }
 
@@ -146,7 +158,8 @@ impl DrainRecord {
 
     fn is_granted(&self, permits: impl Fn(&str, &str) -> bool) -> bool {
         let permits_service = |directory: &ServiceDirectory| {
-            let permits_application = |name: &String| permits(&directory.namespace, &application_path(directory, name));
+            let permits_application =
+                |name: &String| permits(&directory.namespace, &application_path(&directory.path, name));
             permits(&directory.namespace, &directory.path)
                 || (!self.applications.is_empty() && self.applications.iter().all(permits_application))
         };
@@ -155,6 +168,12 @@ impl DrainRecord {
 
     pub(super) fn holds_in(&self, namespace: &str) -> bool {
         self.namespace.as_deref().is_none_or(|own| own == namespace)
+    }
+
+    /// Whether it hides the instances at its address in this directory.
+    pub(super) fn holds_for(&self, directory: &ServiceDirectory) -> bool {
+        self.holds_in(directory.namespace.owner_name())
+            && (self.owner.is_none() || self.directories.contains(directory))
     }
 
     /// A drain in advance, and that of the whole site, concern every namespace in which they hold.
@@ -188,6 +207,70 @@ impl DrainRecord {
             by: self.by.clone(),
             reason: self.reason.clone(),
             services: self.directories.len(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_access::AccessScopes;
+
+    use super::*;
+
+    #[test]
+    fn a_drain_holds_only_in_its_namespace_and_for_the_services_of_its_owner() {
+        let everywhere = DrainRecord {
+            directories: vec![ServiceDirectory::from_stored("dev", "/services/shop")],
+            ..DrainRecord::default()
+        };
+        let in_dev = DrainRecord {
+            namespace: Some(NamespaceId::from_stored("dev")),
+            ..everywhere.clone()
+        };
+        let owned = DrainRecord {
+            owner: Some("ada".to_owned()),
+            ..everywhere.clone()
+        };
+        for (case, record, namespace, path, expected) in [
+            ("no limit", &everywhere, "prod", "/services/bank", true),
+            (
+                "a later service in its namespace",
+                &in_dev,
+                "dev",
+                "/services/bank",
+                true,
+            ),
+            ("a service that is stored apart", &in_dev, "dev@nacos", "/g/bank", true),
+            ("another namespace", &in_dev, "prod", "/services/shop", false),
+            ("the owner's service", &owned, "dev", "/services/shop", true),
+            ("another service at the address", &owned, "dev", "/services/bank", false),
+            ("the same name elsewhere", &owned, "prod", "/services/shop", false),
+        ] {
+            let directory = ServiceDirectory::from_stored(namespace, path);
+            assert_eq!(record.holds_for(&directory), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn an_account_with_scopes_needs_all_services_or_all_applications_of_a_drain() {
+        for (case, interfaces, applications, scopes, expected) in [
+            ("each service", "a.B a.C", "shop cart", "a.B a.C", true),
+            ("one of two services", "a.B a.C", "shop cart", "a.B", false),
+            ("each application", "a.B a.C", "shop cart", "shop cart", true),
+            ("one of two applications", "a.B a.C", "shop cart", "shop", false),
+            ("no known application", "a.B", "", "shop", false),
+            ("a drain in advance has no services", "", "", "shop", false),
+        ] {
+            let directory_of = |name: &str| ServiceDirectory::public(&format!("/dubbo/{name}/providers"));
+            let record = DrainRecord {
+                directories: interfaces.split_whitespace().map(directory_of).collect(),
+                applications: applications.split_whitespace().map(str::to_owned).collect(),
+                ..DrainRecord::default()
+            };
+            let texts: Vec<String> = scopes.split_whitespace().map(str::to_owned).collect();
+            let scopes = AccessScopes::parse(&texts).unwrap();
+            let is_granted = record.is_granted(|namespace, path| scopes.permit_reading(namespace, path));
+            assert_eq!(is_granted, expected, "{case}");
         }
     }
 }

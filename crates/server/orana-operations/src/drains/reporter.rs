@@ -1,5 +1,5 @@
-//! Tells each site that this one follows how far its drains are here. It runs at the leader, beside the link.
-//! Without an open drain, it sends one small request every 20 seconds.
+//! Reports to each site that this site follows how far that site's drains have progressed here. It runs on the leader,
+//! alongside the link. Without an open drain, it sends one small request every 20 seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,7 +29,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The time in which the other site learns of a new token.
 const HANDOVER_TIME: Duration = Duration::from_secs(4);
-/// Besides the time for which the other site holds back its answer.
+/// The timeout of a report, in addition to the time for which the other site holds the long poll.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A drain of the other site.
@@ -41,7 +41,7 @@ struct FollowedDrain {
     times: DrainTimes,
 }
 
-/// The way on which the other site knows this follower.
+/// The connection and credentials by which the other site knows this follower.
 struct SiteContact {
     link: LinkRecord,
     client: ApiClient,
@@ -94,7 +94,7 @@ fn forgive_unchanged_lists(state: &State, arrived: &DrainRecord, report: &mut Su
 /// The first services in these directories in which no instance is serving.
 fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirectory]) -> Vec<String> {
     let mut unlisted: BTreeSet<&ServiceDirectory> = directories.iter().copied().collect();
-    let mut services: Vec<_> = snapshot.services.iter().collect();
+    let mut services: Vec<_> = snapshot.services().collect();
     services.retain(|service| unlisted.contains(service.id.directory()));
     let mut ids = Vec::new();
     for service in services {
@@ -103,7 +103,7 @@ fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirecto
             ids.push(service.id.to_string());
         }
     }
-    // A service that had nothing but copies has gone with them.
+    // A service that consisted only of copies has disappeared along with them.
     ids.extend(
         unlisted
             .iter()
@@ -125,7 +125,7 @@ impl FollowedDrain {
         let Some(arrived) = &self.arrived else {
             return Ok(report);
         };
-        // The members of this site need not answer if none of their clients can have had the instance.
+        // This site's members need not respond if none of their clients can have had the instance.
         if arrived.directories.is_empty() {
             report.is_notified = true;
             return Ok(report);
@@ -138,7 +138,7 @@ impl FollowedDrain {
             .filter(|(_, subscribers)| !subscribers.is_empty())
             .map(|(directory, _)| directory)
             .collect();
-        report.without_provider = services_without_provider(&catalog.snapshot().await?, &followed);
+        report.without_provider = services_without_provider(&catalog.unrestricted_view().await?, &followed);
         let times = &mut self.times;
         let progress = times.progress(arrived, subscribers, Vec::new(), wall_time());
         report.is_notified = progress.state != DrainState::Notifying;
@@ -158,7 +158,7 @@ impl DrainReporter {
                 Ok(Some(link)) => match Box::pin(self.report(link)).await {
                     Ok(()) => failures = 0,
                     Err(error) => {
-                        // The link itself has reported a site that does not answer, so once is enough.
+                        // The link itself already reports an unresponsive site, so once is enough.
                         if failures == 0 {
                             let site = &self.site;
                             tracing::warn!(site, %error, "cannot report on the drains of another site; retrying");

@@ -1,15 +1,20 @@
 //! The address and the namespace that a request for a drain names.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::message;
 use orana_catalog::{Instance, Service, Snapshot};
 use orana_core::NamespaceId;
-use orana_state::{Address, Area, State, drain};
+use orana_state::audit::AuditedChange;
+use orana_state::drain::{self, DrainName, DrainScope};
+use orana_state::{Address, RecordWrite, ServiceDirectory, State, Zxid};
 
 use super::DrainRecord;
+use super::record::is_own_instance;
 use crate::inventory::{parse_address, parse_namespace};
+use crate::operations::record_change;
 use crate::{OperationError, OperationResult};
 
 #[derive(Clone)]
@@ -18,22 +23,119 @@ pub(super) struct DrainTarget {
     pub(super) address: Address<'static>,
     /// `None` for all.
     pub(super) namespace: Option<NamespaceId>,
+    /// `None` if the drain holds for all services of its namespaces.
+    pub(super) confinement: Option<Confinement>,
+}
+
+/// Limits a drain to the services that its author may change.
+#[derive(Clone)]
+pub(super) struct Confinement {
+    pub(super) owner: String,
+    /// Empty in a target that only names an existing drain.
+    pub(super) directories: BTreeSet<ServiceDirectory>,
 }
 
 impl DrainTarget {
     /// `text` is an address, or the id of a drain, whose namespace wins over `namespace`.
     pub(super) fn parse(text: &str, namespace: Option<&str>) -> OperationResult<DrainTarget> {
-        let (address, in_id) = drain::split_name(text.trim());
-        let namespace = match in_id.or(namespace) {
+        let name = DrainName::parse(text.trim());
+        let namespace = match name.namespace.or(namespace.filter(|_| name.owner.is_none())) {
             // An empty name could mean `public` or all namespaces, and a drain must not guess.
             Some("") => return Err(OperationError::field("namespace", "expected a namespace ID")),
             Some(id) => Some(parse_namespace("namespace", id)?),
             None => None,
         };
         Ok(DrainTarget {
-            address: parse_address("address", address)?,
+            address: parse_address("address", name.address)?,
             namespace,
+            confinement: name.owner.map(|owner| Confinement {
+                owner: owner.to_owned(),
+                directories: BTreeSet::new(),
+            }),
         })
+    }
+
+    pub(super) fn of_record(drain: &DrainRecord) -> DrainTarget {
+        DrainTarget {
+            address: Address::parse(&drain.address).into_owned(),
+            namespace: drain.namespace.clone(),
+            confinement: drain.owner.clone().map(|owner| Confinement {
+                owner,
+                directories: drain.directories.iter().cloned().collect(),
+            }),
+        }
+    }
+
+    /// The drain that this caller gets. A drain also hides the instances that register at its address later, so an
+    /// account that may change only some services gets one that is confined to those that it has there now. It continues
+    /// a confined drain that it may change, so that a deployment and an operator do not end up with two.
+    pub(super) fn confined_for(&self, snapshot: &Snapshot, caller: &Caller) -> DrainTarget {
+        let mut target = self.unconfined();
+        let writes_all_services = match &self.namespace {
+            Some(namespace) => caller.may_write(namespace, "/"),
+            None => caller.writes_everywhere(),
+        };
+        if writes_all_services || caller.account().is_none() {
+            return target;
+        }
+        let mut directories = BTreeSet::new();
+        for (service, instance) in target.instances(snapshot) {
+            if is_own_instance(caller, service.id.directory(), instance.application()) {
+                directories.insert(service.id.directory().clone());
+            }
+        }
+        let address = self.address.to_string();
+        let continued = DrainRecord::unrestricted(snapshot.state())
+            .drains
+            .into_iter()
+            .find(|drain| {
+                drain.address == address
+                    && drain.namespace == self.namespace
+                    && drain.owner.is_some()
+                    && drain.is_writable(caller)
+            });
+        let owner = continued.and_then(|drain| {
+            directories.extend(drain.directories);
+            drain.owner
+        });
+        target.confinement = Some(Confinement {
+            owner: owner.unwrap_or_else(|| caller.name().to_owned()),
+            directories,
+        });
+        target
+    }
+
+    /// The same address and namespace for all services.
+    pub(super) fn unconfined(&self) -> DrainTarget {
+        DrainTarget {
+            confinement: None,
+            ..self.clone()
+        }
+    }
+
+    /// The change with the records that start or end this drain.
+    pub(super) fn change(&self, snapshot: &Snapshot, records: Vec<RecordWrite>) -> AuditedChange {
+        if self.is_whole_site() {
+            // Without a scope, the state reads all directories.
+            return record_change(records);
+        }
+        let directories = match &self.confinement {
+            Some(confinement) => confinement.directories.clone(),
+            None => {
+                let with_instances = snapshot.instances_at(&self.address).map(|(service, _)| service);
+                // The state needs only the address of an entry, so it also drains entries that the catalog cannot read.
+                let with_ignored = snapshot.services().filter(|service| !service.ignored.is_empty());
+                let services = with_instances.chain(with_ignored);
+                services.map(|service| service.id.directory().clone()).collect()
+            }
+        };
+        AuditedChange {
+            drain_scope: DrainScope {
+                directories,
+                searched: Some(Zxid(snapshot.revision)),
+            },
+            ..record_change(records)
+        }
     }
 
     /// Like [`DrainTarget::parse`], for a request that starts nothing. It can name the drain of the whole site.
@@ -49,6 +151,7 @@ impl DrainTarget {
         DrainTarget {
             address: Address::parse(drain::WHOLE_SITE),
             namespace: None,
+            confinement: None,
         }
     }
 
@@ -66,28 +169,35 @@ impl DrainTarget {
     }
 
     pub(super) fn id(&self) -> String {
-        drain::name(&self.address.to_string(), self.namespace.as_deref())
+        let name = DrainName {
+            address: &self.address.to_string(),
+            namespace: self.namespace.as_deref(),
+            owner: self.confinement.as_ref().map(|confinement| &*confinement.owner),
+        };
+        name.to_string()
     }
 
     pub(super) fn includes(&self, service: &Service) -> bool {
+        let is_listed = |confinement: &Confinement| confinement.directories.contains(service.id.directory());
         self.namespace.as_ref().is_none_or(|id| service.id.namespace == *id)
+            && self.confinement.as_ref().is_none_or(is_listed)
     }
 
     /// The providers that the drain covers, in the order of the services.
     pub(super) fn instances<'s>(&'s self, snapshot: &'s Snapshot) -> Vec<(&'s Arc<Service>, &'s Instance)> {
         let mut found = Vec::new();
-        for service in snapshot.services.iter().filter(|service| self.includes(service)) {
+        for service in snapshot.services().filter(|service| self.includes(service)) {
             let covered = service.instances.iter().filter(|instance| self.covers(instance));
             found.extend(covered.map(|instance| (service, instance)));
         }
         found
     }
 
-    /// The other namespaces in which the address is serving, as far as the caller sees them. Sorted.
-    pub(super) fn serves_elsewhere(&self, snapshot: &Snapshot, caller: &Caller) -> Vec<String> {
+    /// The other namespaces in which the address is serving. Sorted.
+    pub(super) fn serves_elsewhere(&self, snapshot: &Snapshot) -> Vec<String> {
         let mut namespaces = Vec::new();
         for (service, instance) in snapshot.instances_at(&self.address) {
-            if !self.includes(service) && instance.is_serving() && service.is_visible(caller) {
+            if !self.includes(service) && instance.is_serving() {
                 namespaces.push(service.id.namespace.to_string());
             }
         }
@@ -96,20 +206,27 @@ impl DrainTarget {
         namespaces
     }
 
-    /// The id of the existing drain that a request means. Without a namespace, that can be the only drain of the
-    /// address.
+    /// The id of the existing drain that a request means, among those that the caller may see. If none has exactly this
+    /// id, that is the only one of the address in the namespace.
     pub(super) fn find(&self, state: &State, caller: &Caller) -> OperationResult<String> {
         let id = self.id();
-        if state.record(Area::Drains, &[&id]).is_some() {
-            return Ok(id);
+        match DrainRecord::read(state, &id) {
+            Ok(Some(drain)) if drain.is_visible(caller) => return Ok(id),
+            Err(_) if caller.reads_everywhere() => return Ok(id),
+            _ => {}
         }
         let address = self.address.to_string();
-        let mut others = DrainRecord::all(state).drains;
-        others.retain(|other| other.address == address && other.is_visible(caller));
+        let mut others = DrainRecord::visible_to(state, caller).drains;
+        others.retain(|other| other.address == address);
+        let is_meant = |other: &&DrainRecord| match &self.namespace {
+            _ if self.confinement.is_some() => false,
+            Some(namespace) => other.owner.is_some() && other.concerns(Some(namespace)),
+            None => true,
+        };
         let ids: Vec<String> = others.iter().map(DrainRecord::id).collect();
-        match &ids[..] {
-            [] => Err(not_drained(&id)),
-            [only] if self.namespace.is_none() => Ok(only.clone()),
+        match Vec::from_iter(others.iter().filter(is_meant))[..] {
+            [only] => Ok(only.id()),
+            _ if ids.is_empty() => Err(not_drained(&id)),
             _ => Err(OperationError::not_found(message!(
                 OtherDrains,
                 "there is no drain `{id}`; the drains of this address are: {others}",

@@ -2,8 +2,12 @@
 //! them.
 
 mod blocks;
+mod deliveries;
+mod member_log;
 mod order;
+mod recent_log;
 mod store;
+mod timeline;
 
 use std::sync::Arc;
 
@@ -18,7 +22,27 @@ use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
 
+pub(crate) use deliveries::DeliveryLog;
+pub(crate) use member_log::{MemberLog, Standing};
 pub(crate) use store::{EventLog, EventQuery, StoredEvent, numbered_files};
+pub(crate) use timeline::type_of_change;
+
+/// The events after which an instance is no longer in any list.
+pub(crate) const REMOVALS: [InstanceEvent; 4] = [
+    InstanceEvent::Removed,
+    InstanceEvent::Closed,
+    InstanceEvent::Expired,
+    InstanceEvent::Hidden,
+];
+
+/// Whether an instance went without a deregistration. A client that closes its own session or lease has not crashed.
+pub(crate) fn is_crash(entry: &EventEntry) -> bool {
+    match entry.event {
+        EventKind::Expired | EventKind::Hidden => true,
+        EventKind::Closed => entry.protocol.is_none(),
+        _ => false,
+    }
+}
 
 fn describe_event(event: InstanceEvent) -> EventKind {
     match event {
@@ -53,6 +77,7 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> EventEntry {
         address: entry.address().to_string(),
         namespace: entry.client_namespace().to_owned(),
         service: percent::decode(name).unwrap_or(name.into()).into_owned(),
+        service_id: entry.service_id().to_string(),
         side: if entry.is_consumer() {
             Side::Consumer
         } else {
@@ -91,12 +116,19 @@ fn namespace_of(text: &str) -> Option<String> {
     }
 }
 
-/// Whether an ACL hides the instances in the directory of the entry.
-fn is_protected(state: &State, entry: &StoredEvent<String>) -> bool {
-    let directory = state
-        .node(&entry.directory)
-        .filter(|_| entry.namespace == PUBLIC_NAMESPACE);
+/// Whether an ACL hides the instances in a directory.
+fn is_protected(state: &State, namespace: &str, path: &str) -> bool {
+    let directory = state.node(path).filter(|_| namespace == PUBLIC_NAMESPACE);
     directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
+}
+
+/// A drain covers an address, and anyone can register there. That must not reveal the account and the host of another
+/// team's pipeline.
+fn hide_drain_author(entry: &mut StoredEvent<String>, viewer: &str) {
+    let [user, ..] = &entry.client;
+    if matches!(entry.event, InstanceEvent::Drained | InstanceEvent::Restored) && user != viewer {
+        entry.client = Default::default();
+    }
 }
 
 impl Operations {
@@ -127,17 +159,48 @@ impl Operations {
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
         if !caller.overrides_acls() {
             let state = self.member.clone_state();
-            entries.retain(|entry| !is_protected(&state, entry));
+            entries.retain(|entry| !is_protected(&state, &entry.namespace, &entry.directory));
         }
         let mut entries = order::join_entries(entries);
         entries.truncate(limit);
+        if !caller.sees_everything() {
+            entries
+                .iter_mut()
+                .for_each(|entry| hide_drain_author(entry, caller.name()));
+        }
         entries
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::subjects_of;
+    use super::*;
+
+    #[test]
+    fn only_its_author_sees_who_drained() {
+        for (event, viewer, expected) in [
+            (InstanceEvent::Drained, "ann", "ann"),
+            (InstanceEvent::Drained, "eve", ""),
+            (InstanceEvent::Restored, "eve", ""),
+            (InstanceEvent::Registered, "eve", "ann"),
+        ] {
+            let mut entry = StoredEvent {
+                revision: 1,
+                at: orana_core::Timestamp::UNIX_EPOCH,
+                event,
+                namespace: PUBLIC_NAMESPACE.to_owned(),
+                directory: "/services/shop".to_owned(),
+                version: String::new(),
+                group: String::new(),
+                host: "h".to_owned(),
+                port: 1,
+                client: ["ann", "ann", "ann"].map(str::to_owned),
+                origin: ChangeOrigin::Log,
+            };
+            hide_drain_author(&mut entry, viewer);
+            assert_eq!(entry.client, [expected; 3], "{event:?} {viewer}");
+        }
+    }
 
     #[test]
     fn the_id_of_a_service_stands_for_its_directory() {

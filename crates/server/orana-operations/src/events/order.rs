@@ -70,6 +70,8 @@ mod tests {
             event,
             namespace: "public".to_owned(),
             directory: "/services/shop".to_owned(),
+            version: String::new(),
+            group: String::new(),
             host: "h".to_owned(),
             port,
             client: Default::default(),

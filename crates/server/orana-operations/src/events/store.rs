@@ -13,14 +13,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_catalog::ServiceId;
 use orana_core::registry::tree;
-use orana_core::{LogThrottle, NamespaceId, Timestamp, percent};
+use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
-use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver};
+use orana_state::{
+    Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceDirectory, ServiceVariant,
+};
 use serde::{Deserialize, Serialize};
 
 use super::blocks::{EventBlock, decode_entries, subject_hash};
+use crate::search_words::SearchWords;
 
 const FILES: usize = 32;
 const FLUSH_BYTES: usize = 256 << 10;
@@ -39,6 +43,9 @@ pub(crate) struct StoredEvent<T> {
     pub(crate) event: InstanceEvent,
     pub(crate) namespace: T,
     pub(crate) directory: T,
+    /// As in [`ServiceVariant`].
+    pub(super) version: T,
+    pub(super) group: T,
     pub(crate) host: T,
     pub(crate) port: u16,
     /// User, protocol adapter and address.
@@ -51,6 +58,8 @@ pub(crate) struct StoredEvent<T> {
 pub(crate) struct EventQuery {
     /// Addresses, hosts, or names of services. Empty for all.
     pub(crate) subjects: Vec<String>,
+    /// Words that must all occur in the address, the ID of the service, or the user.
+    pub(crate) words: String,
     /// `None` for all.
     pub(crate) namespace: Option<String>,
     /// Empty for all.
@@ -58,6 +67,8 @@ pub(crate) struct EventQuery {
     pub(crate) from: Option<Timestamp>,
     pub(crate) to: Option<Timestamp>,
     pub(crate) limit: usize,
+    /// Keeps a busy namespace from displacing the entries of the others.
+    pub(crate) limit_of_a_namespace: Option<usize>,
     /// Limits the search to the newest files.
     pub(crate) max_files: Option<usize>,
 }
@@ -99,6 +110,8 @@ impl InstanceObserver for EventLog {
             event: change.event,
             namespace: change.namespace,
             directory: change.directory,
+            version: change.variant.version,
+            group: change.variant.group,
             host: &*change.address.host,
             port: change.address.port,
             client,
@@ -185,6 +198,7 @@ impl EventLog {
             .iter()
             .map(|text| (Address::parse(text), [text.into(), percent::encode(text)]))
             .collect();
+        let words = SearchWords::new(Some(&query.words));
         let matches = |entry: &StoredEvent<&str>| {
             let has_subject = || {
                 let address = entry.address();
@@ -201,6 +215,7 @@ impl EventLog {
                     .is_none_or(|namespace| namespace == entry.client_namespace())
                 && (query.events.is_empty() || query.events.contains(&entry.event))
                 && (subjects.is_empty() || has_subject())
+                && (words.is_empty() || words.occur_in(&entry.search_text()))
         };
         let mut hashes = Vec::new();
         for (address, names) in &subjects {
@@ -212,6 +227,14 @@ impl EventLog {
         let exists = |number: &u64| files.iter().any(|(other, _)| other == number);
         self.blocks.lock().retain(|number, _| exists(number));
         let mut found = Vec::new();
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        let mut has_room = |entry: &&StoredEvent<&str>| {
+            query.limit_of_a_namespace.is_none_or(|limit| {
+                let count = counts.entry(entry.client_namespace().to_owned()).or_default();
+                *count += 1;
+                *count <= limit
+            })
+        };
         for (number, path) in files.iter().take(query.max_files.unwrap_or(usize::MAX)) {
             // The writer may have deleted the file in the meantime.
             let Ok(file) = File::open(path) else {
@@ -226,7 +249,11 @@ impl EventLog {
                 let bytes = read_range(&file, &block.bytes);
                 let entries = decode_entries(&bytes).map(|(entry, _)| entry);
                 let matching: Vec<_> = entries.filter(matches).collect();
-                let newest = matching.iter().rev().take(query.limit - found.len());
+                let newest = matching
+                    .iter()
+                    .rev()
+                    .filter(&mut has_room)
+                    .take(query.limit - found.len());
                 found.extend(newest.map(StoredEvent::to_owned));
                 if found.len() == query.limit {
                     return found;
@@ -274,6 +301,17 @@ pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)>
     files
 }
 
+/// The service of an instance in this directory.
+pub(super) fn service_id(namespace: &str, directory: &str, variant: ServiceVariant<'_>) -> ServiceId {
+    let key = tree::category_of_directory(directory).map(|_| {
+        let interface = directory.rsplit('/').nth(1).unwrap_or_default();
+        let [interface, group, version] =
+            [interface, variant.group, variant.version].map(|part| percent::decode(part).unwrap_or(part.into()));
+        ServiceKey::new(&interface, Some(&group), Some(&version))
+    });
+    ServiceId::of_directory(&ServiceDirectory::from_stored(namespace, directory), key.as_ref())
+}
+
 impl<T: AsRef<str>> StoredEvent<T> {
     pub(super) fn address(&self) -> Address<'_> {
         let host: &str = self.host.as_ref();
@@ -296,6 +334,8 @@ impl<T: AsRef<str>> StoredEvent<T> {
             port,
             namespace: own(&self.namespace),
             directory: own(&self.directory),
+            version: own(&self.version),
+            group: own(&self.group),
             host: own(&self.host),
             client: self.client.each_ref().map(own),
             origin: self.origin,
@@ -312,6 +352,21 @@ impl<T: AsRef<str>> StoredEvent<T> {
         let directory = self.directory.as_ref();
         let has_category = tree::category_of_directory(directory).is_some();
         directory.rsplit('/').nth(usize::from(has_category)).unwrap_or_default()
+    }
+
+    pub(crate) fn service_id(&self) -> ServiceId {
+        let variant = ServiceVariant {
+            version: self.version.as_ref(),
+            group: self.group.as_ref(),
+        };
+        service_id(self.namespace.as_ref(), self.directory.as_ref(), variant)
+    }
+
+    /// The author of a drain may be hidden from the caller, who must not be able to guess it.
+    fn search_text(&self) -> String {
+        let is_drain = matches!(self.event, InstanceEvent::Drained | InstanceEvent::Restored);
+        let user = if is_drain { "" } else { self.client[0].as_ref() };
+        format!("{} {} {user}", self.address(), self.service_id())
     }
 
     pub(crate) fn is_consumer(&self) -> bool {
@@ -333,7 +388,7 @@ mod tests {
     #[test]
     fn an_entry_keeps_its_origin_and_the_zxid_of_a_fork_is_no_revision() {
         let directory = tempfile::tempdir().unwrap();
-        let open = || EventLog::new(directory.path().join("journal"), 32_000);
+        let open = || EventLog::new(directory.path().join("events"), 32_000);
         let event_log = open();
         let changes = [
             (ChangeOrigin::Log, Zxid(7)),
@@ -347,6 +402,7 @@ mod tests {
                 namespace: "public",
                 directory: "/services/shop",
                 address: Address::parse("h:1"),
+                variant: ServiceVariant::default(),
                 event: InstanceEvent::Registered,
                 origin,
                 identities: &[],
@@ -372,7 +428,7 @@ mod tests {
     #[test]
     fn a_search_finds_a_rare_subject_in_any_block_of_a_growing_file() {
         let directory = tempfile::tempdir().unwrap();
-        let event_log = EventLog::new(directory.path().join("journal"), 32 << 20);
+        let event_log = EventLog::new(directory.path().join("events"), 32 << 20);
         let query = EventQuery {
             subjects: vec!["rare".into()],
             limit: 100,
@@ -387,6 +443,7 @@ mod tests {
                 namespace: "public",
                 directory: if is_rare { "/services/rare" } else { "/services/shop" },
                 address: Address::new("h", port),
+                variant: ServiceVariant::default(),
                 event: InstanceEvent::Registered,
                 origin: ChangeOrigin::Log,
                 identities: &[],
@@ -403,7 +460,7 @@ mod tests {
     #[test]
     fn the_oldest_entries_give_way_and_the_others_survive_a_restart() {
         let directory = tempfile::tempdir().unwrap();
-        let open = || EventLog::new(directory.path().join("journal"), 32_000);
+        let open = || EventLog::new(directory.path().join("events"), 32_000);
         let event_log = open();
         for number in 1..=5_000 {
             let address = Address::new("h", number);
@@ -414,6 +471,7 @@ mod tests {
                 namespace: "public",
                 directory: "/services/shop",
                 address,
+                variant: ServiceVariant::default(),
                 event,
                 origin: Default::default(),
                 identities: &[],

@@ -17,7 +17,7 @@ use orana_api::configs::{
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
     Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot,
-    Version,
+    StageAudience, Version,
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
@@ -56,6 +56,18 @@ pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease
     })
 }
 
+/// A rollout uses the place of the release by address.
+pub(super) fn check_no_rollout(config: &Config) -> OperationResult<()> {
+    if config.staged().is_none() {
+        return Ok(());
+    }
+    Err(OperationError::conflict(message!(
+        RolloutInProgress,
+        "a rollout of `{data_id}` is in progress; abort or promote it first, or publish directly",
+        data_id = config.id.display_data_id()
+    )))
+}
+
 pub(super) fn open_since(config: &Config) -> Option<Timestamp> {
     open_release(config).map(|release| release.stored.modified_at)
 }
@@ -70,7 +82,9 @@ pub(crate) fn open_canary_releases(
     let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
     // The list of configurations reports a record that cannot be read.
     let configs = visible.filter_map(|id| Config::read(state, id).ok());
+    // A rollout reports its own problems.
     configs
+        .filter(|config| config.staged().is_none())
         .filter_map(|config| Some((config.id.to_name(), open_since(&config)?)))
         .collect()
 }
@@ -88,9 +102,18 @@ pub(super) fn describe_release(state: &State, config: &Config, release: &CanaryR
     match &release.audience {
         Audience::Addresses(addresses) => described.addresses.clone_from(addresses),
         Audience::Label(label) => described.label = Some(label.clone()),
+        Audience::Stage(stage) => described.addresses = stage_addresses(stage),
         Audience::Tag(_) => {}
     }
     described
+}
+
+/// `*` stands for all clients.
+pub(super) fn stage_addresses(stage: &StageAudience) -> Vec<String> {
+    match &stage.addresses {
+        Some(addresses) => addresses.iter().take(MAX_ADDRESSES).cloned().collect(),
+        None => vec!["*".to_owned()],
+    }
 }
 
 fn canary_write(id: &ConfigId, audience: Audience, version: Option<Version>) -> ConfigWrite {
@@ -108,6 +131,14 @@ fn endings(config: &Config) -> Vec<ConfigWrite> {
     let open = config.canary.iter().filter(|release| is_canary(&release.audience));
     open.map(|release| canary_write(&config.id, release.audience.clone(), None))
         .collect()
+}
+
+fn ends_rollout(id: &ConfigId) -> Message {
+    message!(
+        EndsRollout,
+        "this ends the rollout of `{data_id}`",
+        data_id = id.display_data_id()
+    )
 }
 
 impl PlannedChange {
@@ -130,16 +161,22 @@ impl PlannedChange {
         for write in &self.canary_writes {
             let is_lost = write.audience.as_ref().is_some_and(is_canary) && write.audience != self.promoted;
             if is_lost && ended.insert(&write.id) {
-                self.warnings.push(message!(
-                    EndsCanaryRelease,
-                    "this ends the canary release of `{data_id}`, and an undo does not restore it",
-                    data_id = write.id.display_data_id()
-                ));
+                self.warnings.push(match write.audience {
+                    Some(Audience::Stage(_)) => ends_rollout(&write.id),
+                    _ => message!(
+                        EndsCanaryRelease,
+                        "this ends the canary release of `{data_id}`, and an undo does not restore it",
+                        data_id = write.id.display_data_id()
+                    ),
+                });
             }
         }
         for write in &self.writes {
             let ends_release = self.promoted.is_some() || ended.contains(&write.id);
-            if !ends_release && open_release(&Config::read(state, &write.id)?).is_some() {
+            let config = Config::read(state, &write.id)?;
+            if !ends_release && config.staged().is_some() {
+                self.warnings.push(ends_rollout(&write.id));
+            } else if !ends_release && open_release(&config).is_some() {
                 self.warnings.push(message!(
                     CanaryReleaseStays,
                     "the canary release of `{data_id}` continues, so its clients do not receive this change",
@@ -260,6 +297,7 @@ pub(super) fn describe_each(config: &Config, listeners: Vec<orana_catalog::Confi
             reported_address: client.map(|client| client.address.clone()),
             labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
             current: listener.is_current,
+            rejection: listener.rejection.clone(),
             canary: audience.is_some_and(is_canary),
             tag: match audience {
                 Some(Audience::Tag(tag)) => Some(tag.clone()),
@@ -280,8 +318,8 @@ impl Operations {
         request: ListListeners,
     ) -> OperationResult<ListenerList> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = Config::read(&snapshot.state, &id)?;
-        let latest = describe_current(&snapshot.state, &config)?;
+        let config = snapshot.config(&id)?;
+        let latest = describe_current(snapshot.state(), &config)?;
         drop(snapshot);
         let (listeners, unresponsive_members) = self.catalog.ask_for_listeners(&id).await;
         Ok(ListenerList {
@@ -302,7 +340,8 @@ impl Operations {
         request: StartCanaryRelease,
     ) -> OperationResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let config = Config::read(&snapshot.state, &id)?;
+        let config = snapshot.config(&id)?;
+        check_no_rollout(&config)?;
         let mut receivers = self.describe_listeners(&config).await;
         let audience = requested_audience(&request, &receivers)?;
         receivers.retain(|listener| is_selected(&audience, listener));
@@ -341,7 +380,7 @@ impl Operations {
             named: Some(named),
             ..canary_write(&id, audience, Some(version))
         });
-        let mut revision = snapshot.state.zxid().0;
+        let mut revision = snapshot.state().zxid().0;
         let plan = plan_writes(snapshot, caller, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
@@ -362,7 +401,7 @@ impl Operations {
         request: EndCanaryRelease,
     ) -> OperationResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let config = Config::read(&snapshot.state, &id)?;
+        let config = snapshot.config(&id)?;
         require_release(&config)?;
         let plan = plan_writes(snapshot, caller, &endings(&config))?;
         let mut receivers = self.describe_listeners(&config).await;
@@ -380,7 +419,12 @@ impl Operations {
 fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> OperationResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {
-        plan.add(&snapshot.state, &snapshot.services, Author::Client(caller), write)?;
+        plan.add(
+            snapshot.state(),
+            &snapshot.named_by_rule(&write.id),
+            Author::Client(caller),
+            write,
+        )?;
     }
     Ok(plan)
 }
@@ -391,6 +435,7 @@ mod tests {
 
     fn listener(connection: &str, reported: &str) -> ConfigListener {
         ConfigListener {
+            rejection: None,
             protocol: orana_api::Protocol::Nacos,
             address: connection.parse().unwrap(),
             reported_address: Some(reported.to_owned()),

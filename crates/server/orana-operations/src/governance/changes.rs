@@ -1,4 +1,4 @@
-//! Applies intents, and shows and undoes changes.
+//! Applies rule templates, and shows and undoes changes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, check_permissions, recorded_writes};
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, recorded_writes};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Timestamp};
 use orana_member::wall_time;
@@ -21,15 +21,15 @@ use super::rule_templates::plan_rule_template;
 use super::undo::{find_change, plan_undo, unknown_change};
 use super::versions::editable_text;
 use crate::expiry::Timer;
-use crate::inventory::{ServiceRef, find_service, may_read_details, visible_services};
+use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
 use crate::{OperationError, OperationResult, Operations, audit, shorten};
 
 const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
-/// An intent is planned again if another client has changed one of its texts.
+/// A rule template is planned again if another client has changed one of its texts.
 const MAX_ATTEMPTS: usize = 16;
 const MAX_SERVICES: usize = 1_000;
 
-/// The services that an intent concerns. All are Dubbo interfaces of one namespace.
+/// The services that a rule template concerns. All are Dubbo interfaces of one namespace.
 struct RuleTemplateScope {
     namespace: NamespaceId,
     services: Vec<Arc<Service>>,
@@ -52,7 +52,7 @@ fn provided_interfaces(
     name: &str,
     namespace: &str,
 ) -> OperationResult<Vec<Arc<Service>>> {
-    let mut services = visible_services(snapshot, caller, Some(namespace));
+    let mut services = services_in(snapshot, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
         return Err(OperationError::not_found(message!(
@@ -159,20 +159,20 @@ impl RuleTemplateScope {
     }
 }
 
-/// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does
-/// not name a configuration outside its patterns.
+/// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
+/// name a configuration outside its scopes.
 fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
     for config in audit::configs_of(entry) {
-        if !config.is_visible(&snapshot.services, caller) {
+        if !snapshot.shows_config(&config) {
             return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
         }
-        check_permissions(&snapshot.state, &snapshot.services, caller, &config, Access::Read)?;
+        snapshot.check_config(caller, &config, Access::Read)?;
     }
     Ok(())
 }
 
 fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
-    let state = &snapshot.state;
+    let state = snapshot.state();
     let entry = find_change(state, id)?;
     if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
         return Err(unknown_change(id.0));
@@ -198,7 +198,7 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
 }
 
 impl Operations {
-    /// Writes the rules for an intent.
+    /// Writes the rules for a rule template.
     pub async fn apply_rule_template(
         self: &Arc<Self>,
         caller: &Caller,
@@ -216,10 +216,10 @@ impl Operations {
             ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
         };
         for _ in 0..MAX_ATTEMPTS {
-            let snapshot = self.catalog.snapshot().await?;
+            let snapshot = self.catalog.view(caller).await?;
             if let Some(earlier) = key
                 .as_ref()
-                .and_then(|key| snapshot.state.record(Area::IdempotencyKeys, &[key]))
+                .and_then(|key| snapshot.state().record(Area::IdempotencyKeys, &[key]))
             {
                 let details = describe_change(&snapshot, caller, earlier.created)?;
                 return Ok(ChangeResult {
@@ -260,16 +260,16 @@ impl Operations {
     /// Shows one change with its differences.
     pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> OperationResult<ChangeDetails> {
         let id = parse_change_id(&request.id)?;
-        describe_change(&self.catalog.snapshot().await?, caller, id)
+        describe_change(&self.catalog.view(caller).await?, caller, id)
     }
 
     /// Writes the previous versions again, with their attributes.
     pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> OperationResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         // Before the plan, whose rejections name the configurations.
-        check_change_permissions(&snapshot, caller, &find_change(&snapshot.state, id)?)?;
-        let undo = plan_undo(&snapshot.state, id, AuditEvent::ChangeUndone)?;
+        check_change_permissions(&snapshot, caller, &find_change(snapshot.state(), id)?)?;
+        let undo = plan_undo(snapshot.state(), id, AuditEvent::ChangeUndone)?;
         self.publish(
             snapshot,
             caller,

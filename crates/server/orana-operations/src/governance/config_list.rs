@@ -59,7 +59,7 @@ impl ConfigSearch {
 }
 
 fn visible_rows<'t>(rows: &'t [ConfigRow], caller: &Caller) -> Vec<&'t ConfigRow> {
-    let sees_everything = caller.reads_everywhere() && !caller.is_guest();
+    let sees_everything = caller.sees_everything();
     let visible = rows
         .iter()
         .filter(|row| sees_everything || row.id.is_visible(&[], caller));

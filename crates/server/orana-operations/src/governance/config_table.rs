@@ -127,7 +127,7 @@ mod tests {
             path: format!("/dubbo/config/dubbo/{data_id}"),
             data: Some(b"a=1".to_vec()),
         };
-        snapshot_of_nodes(data_ids.iter().map(node)).state
+        snapshot_of_nodes(data_ids.iter().map(node)).state().clone()
     }
 
     #[test]

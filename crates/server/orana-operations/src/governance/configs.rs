@@ -9,13 +9,12 @@ use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
-use orana_catalog::{
-    Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version, check_permissions,
-};
+use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::rollouts::rollout_state;
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{canary, validation};
 use crate::inventory::parse_namespace;
@@ -97,18 +96,52 @@ pub(super) fn next_version(present: Option<&Version>, content: ContentBytes) -> 
     ConfigPatch::of_content(content).apply(present)
 }
 
+/// The attributes that a request sets.
+pub(super) fn named_attributes(request: &PutConfig) -> AttributePatch {
+    AttributePatch {
+        format: request.format.clone(),
+        description: request.description.clone(),
+        application: request.application.clone(),
+        tags: request.tags.as_deref().map(|tags| TextList::split(tags).0.join(",")),
+        ..AttributePatch::default()
+    }
+}
+
 fn requested_version(present: Option<&Version>, request: &mut PutConfig) -> Version {
     let patch = ConfigPatch {
-        attributes: AttributePatch {
-            format: request.format.take(),
-            description: request.description.take(),
-            application: request.application.take(),
-            tags: request.tags.as_deref().map(|tags| TextList::split(tags).0.join(",")),
-            ..AttributePatch::default()
-        },
+        attributes: named_attributes(request),
         ..ConfigPatch::of_content(std::mem::take(&mut request.content))
     };
     patch.apply(present)
+}
+
+/// Checks the precondition, and plans the one write of the request.
+pub(super) fn plan_put(config: &Config, mut request: PutConfig, caller: &Caller) -> OperationResult<PlannedChange> {
+    if request.content.is_empty() {
+        return Err(OperationError::missing("content"));
+    }
+    let mut version = requested_version(config.version(), &mut request);
+    // Publishing the canary's content is a manual promotion, and this request has no way to send a data key.
+    if let Some(release) = canary::open_release(config)
+        && release.stored.version.content == version.content
+        && version.data_key.is_empty()
+    {
+        version.data_key.clone_from(&release.stored.version.data_key);
+    }
+    let write = PlannedWrite::new(config, Some(version));
+    match (&request.if_match, request.if_none_match.as_deref()) {
+        (Some(known), _) => Precondition::Matches(known).check(&write, caller)?,
+        (None, Some("*")) => Precondition::IsNew.check(&write, caller)?,
+        (None, _) if request.dry_run => {}
+        (None, _) => {
+            let detail = "send the ETag of the content as `If-Match`, or `If-None-Match: *` to create it";
+            return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
+        }
+    }
+    let mut change = PlannedChange::new(AuditEvent::ConfigPublished(config.id.to_name()), vec![write]);
+    change.allows_invalid_rules = request.force;
+    change.end_canary_release(config);
+    Ok(change)
 }
 
 /// Adds the deletion of a configuration and of all its releases.
@@ -125,7 +158,7 @@ impl Operations {
     /// Shows a configuration with its listeners.
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> OperationResult<api::Config> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = Config::read(&snapshot.state, &id)?;
+        let config = snapshot.config(&id)?;
         if !config.exists() {
             return Err(missing(&id));
         }
@@ -138,9 +171,10 @@ impl Operations {
         };
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_config_secrets(caller, &id));
-        let current = describe_current(&snapshot.state, &config)?;
+        let current = describe_current(snapshot.state(), &config)?;
         let release = canary::open_release(&config);
-        let canary = release.map(|release| canary::describe_release(&snapshot.state, &config, release));
+        let canary = release.map(|release| canary::describe_release(snapshot.state(), &config, release));
+        let rollout = rollout_state(snapshot.state(), &id)?;
         drop(snapshot);
         let content = shown(config.version());
         let masked_content = visible_content(config.version(), false);
@@ -160,6 +194,7 @@ impl Operations {
             warnings: validation_warnings.iter().map(Message::to_string).collect(),
             validation_warnings,
             listeners: self.describe_listeners(&config).await,
+            rollout,
             canary,
             canary_addresses: addresses.filter(|addresses| !addresses.is_empty()),
             canary_content: release
@@ -168,40 +203,13 @@ impl Operations {
     }
 
     /// Checks and writes a configuration.
-    pub async fn put_config(
-        self: &Arc<Self>,
-        caller: &Caller,
-        mut request: PutConfig,
-    ) -> OperationResult<WrittenConfig> {
+    pub async fn put_config(self: &Arc<Self>, caller: &Caller, request: PutConfig) -> OperationResult<WrittenConfig> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        if request.content.is_empty() {
-            return Err(OperationError::missing("content"));
-        }
-        let config = Config::read(&snapshot.state, &id)?;
-        let mut version = requested_version(config.version(), &mut request);
-        // Publishing the canary's content is a manual promotion, and this request has no way to send a data key.
-        if let Some(release) = canary::open_release(&config)
-            && release.stored.version.content == version.content
-            && version.data_key.is_empty()
-        {
-            version.data_key.clone_from(&release.stored.version.data_key);
-        }
-        let write = PlannedWrite::new(&config, Some(version));
-        match (&request.if_match, request.if_none_match.as_deref()) {
-            (Some(known), _) => Precondition::Matches(known).check(&write, caller)?,
-            (None, Some("*")) => Precondition::IsNew.check(&write, caller)?,
-            (None, _) if request.dry_run => {}
-            (None, _) => {
-                let detail = "send the ETag of the content as `If-Match`, or `If-None-Match: *` to create it";
-                return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
-            }
-        }
-        let mut change = PlannedChange::new(AuditEvent::ConfigPublished(id.to_name()), vec![write]);
-        change.allows_invalid_rules = request.force;
-        change.end_canary_release(&config);
-        let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
+        let config = snapshot.config(&id)?;
+        let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone());
+        let change = plan_put(&config, request, caller)?;
         let change = self.publish(snapshot, caller, change, &options).await?;
-        if !request.dry_run
+        if !options.dry_run
             && let Err(error) = self.discard_draft(caller, &id).await
         {
             tracing::debug!(%error, "a configuration is published, but its draft could not be deleted");
@@ -224,7 +232,7 @@ impl Operations {
         request: DeleteConfig,
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = Config::read(&snapshot.state, &id)?;
+        let config = snapshot.config(&id)?;
         let mut change = PlannedChange::new(AuditEvent::ConfigsDeleted(vec![id.to_name()]), Vec::new());
         add_deletion(&mut change, &config)?;
         if let Some(known) = &request.if_match {
@@ -256,18 +264,18 @@ impl Operations {
             };
             ids.insert(ConfigId::new(&namespace, group, data_id)?);
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let event = AuditEvent::ConfigsDeleted(ids.iter().map(ConfigId::to_name).collect());
         let mut change = PlannedChange::new(event, Vec::new());
         for id in &ids {
-            check_permissions(&snapshot.state, &snapshot.services, caller, id, Access::Read)?;
-            add_deletion(&mut change, &Config::read(&snapshot.state, id)?)?;
+            snapshot.check_config(caller, id, Access::Read)?;
+            add_deletion(&mut change, &snapshot.config(id)?)?;
         }
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
         self.publish(snapshot, caller, change, &options).await
     }
 
-    /// Finds the configuration of a request, and checks the rights of the caller.
+    /// Finds the configuration of a request, and checks the permissions of the caller.
     pub(super) async fn open_config(
         &self,
         caller: &Caller,
@@ -275,8 +283,8 @@ impl Operations {
         access: Access,
     ) -> OperationResult<(Snapshot, ConfigId)> {
         let id = config_id(path)?;
-        let snapshot = self.catalog.snapshot().await?;
-        check_permissions(&snapshot.state, &snapshot.services, caller, &id, access)?;
+        let snapshot = self.catalog.view(caller).await?;
+        snapshot.check_config(caller, &id, access)?;
         Ok((snapshot, id))
     }
 }

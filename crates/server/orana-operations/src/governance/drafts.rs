@@ -58,8 +58,8 @@ fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
     })
 }
 
-fn write(name: &str, data: Option<Vec<u8>>) -> Command {
-    Command::of_server(CommandAction::WriteRecord(RecordWrite::new(
+fn write(caller: &Caller, name: &str, data: Option<Vec<u8>>) -> Command {
+    caller.command(CommandAction::WriteRecord(RecordWrite::new(
         Area::Drafts,
         &[name],
         data,
@@ -105,7 +105,7 @@ impl Operations {
     /// Shows the caller's draft of a configuration, and its other editors.
     pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> OperationResult<DraftStatus> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let state = &snapshot.state;
+        let state = snapshot.state();
         let own = record_name(state, &id, &author_of(caller));
         let prefix = record_name(state, &id, "");
         let now = wall_time();
@@ -145,7 +145,7 @@ impl Operations {
         let _permit = wait_for_turn(&self.limits.draft_saves, caller).await?;
         let name = self.member.read(|state| record_name(state, &id, &author_of(caller)));
         self.member.read(|state| check_room(state, &name))?;
-        let outcome = self.member.propose(write(&name, Some(data))).await?;
+        let outcome = self.member.propose(write(caller, &name, Some(data))).await?;
         outcome.result?;
         Ok(Written {
             revision: outcome.zxid.0,
@@ -165,7 +165,7 @@ impl Operations {
     pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> OperationResult<()> {
         let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
         if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {
-            self.member.propose(write(&name, None)).await?;
+            self.member.propose(write(caller, &name, None)).await?;
         }
         Ok(())
     }

@@ -123,7 +123,7 @@ impl Operations {
         caller: &Caller,
         request: GetServiceUrls,
     ) -> OperationResult<ServiceUrls> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let book = self.rule_index(&snapshot).await?;
@@ -151,7 +151,7 @@ impl Operations {
         caller: &Caller,
         request: ExplainCall,
     ) -> OperationResult<CallExplanation> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
             caller,

@@ -185,7 +185,7 @@ mod tests {
         let id = ConfigId::of_rule(&NamespaceId::public(), "a.B::.configurators").unwrap();
         for (version, expected) in [("dubbo=2.0.2", 2), ("dubbo=2.0.2&release=2.7.23", 0)] {
             let snapshot = snapshot_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
-            assert_eq!(update_copies(&snapshot.state, &id, text).len(), expected, "{version}");
+            assert_eq!(update_copies(snapshot.state(), &id, text).len(), expected, "{version}");
         }
     }
 }

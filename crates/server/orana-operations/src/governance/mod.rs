@@ -1,9 +1,9 @@
 //! Rules and configurations.
 //!
 //! ```text
-//!  intent ─▶ rule_templates/ ───┐
-//!  text   ─▶ configs.rs ─┼▶ planned_change.rs: validation.rs, dry_run.rs ─▶ ConfigPlan of the catalog
-//!  undo   ─▶ undo.rs ────┘
+//!  template ─▶ rule_templates/ ─┐
+//!  content  ─▶ configs.rs ──────┼▶ planned_change.rs: validation.rs, dry_run.rs ─▶ ConfigPlan of the catalog
+//!  undo     ─▶ undo.rs ─────────┘
 //! ```
 
 mod caller_effects;
@@ -19,9 +19,11 @@ pub(crate) mod drafts;
 pub(crate) mod dry_run;
 mod example_arguments;
 mod explain;
+mod key_changes;
 mod legacy_rules;
 mod planned_change;
 mod promotion;
+pub(crate) mod rollouts;
 mod routed_service;
 mod rule_editor;
 mod rule_index;

@@ -1,4 +1,5 @@
-//! The one way of an operator's change of configurations: syntax, rights, the dry run, and one audited command.
+//! The path that every config change by an operator takes: syntax check, permission check, dry run, and one audited
+//! command.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -8,7 +9,6 @@ use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWri
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
     Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
-    check_permissions,
 };
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
@@ -16,10 +16,11 @@ use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
+use super::key_changes::{KeyChanges, compare_keys};
 use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::Timer;
-use crate::inventory::visible_services;
+use crate::inventory::services_in;
 use crate::masking::{check_masks, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -91,6 +92,16 @@ impl PlannedWrite {
             &text_of(self.before.as_ref()),
             &text_of(self.after.as_ref()),
         )
+    }
+
+    /// Rules have checks of their own, and a deletion needs no list of keys.
+    pub(super) fn compare_keys(&self) -> KeyChanges {
+        let Some(after) = self.after.as_ref().filter(|_| !self.id.is_rule()) else {
+            return KeyChanges::default();
+        };
+        let data_id = self.id.display_data_id();
+        let syntax = validation::syntax_of(&data_id, &after.attributes.format);
+        compare_keys(syntax, &text_of(self.before.as_ref()), &after.content.display())
     }
 
     /// Whether a provider no longer gets a weight from this rule.
@@ -204,22 +215,27 @@ impl Operations {
         mut change: PlannedChange,
         options: &ChangeOptions,
     ) -> OperationResult<ChangeResult> {
-        // A viewer could otherwise guess a masked value, by trying texts until nothing changes.
+        // A viewer could otherwise guess a masked value by trying content until the diff is empty.
         if change.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
             change.writes.retain(PlannedWrite::changes_anything);
             for write in &change.writes {
                 change.warnings.extend(write.check_masks()?);
             }
+            // The warnings do not name their config, and an import has a review of its own.
+            if let [only] = &change.writes[..] {
+                change.warnings.extend(only.compare_keys().warnings);
+            }
         }
         for write in &change.writes {
-            check_permissions(&snapshot.state, &snapshot.services, caller, &write.id, Access::Write)?;
+            snapshot.check_config(caller, &write.id, Access::Write)?;
         }
         change.validate()?;
-        change.report_canary_releases(&snapshot.state)?;
+        change.report_canary_releases(snapshot.state())?;
         let mut plan = ConfigPlan::default();
-        change.add_to(&mut plan, &snapshot.state, &snapshot.services, Author::Client(caller))?;
-        let effect = self.find_effect(&snapshot, caller, &mut change, options).await?;
-        let revision = snapshot.state.zxid();
+        let services = Vec::from_iter(change.writes.iter().flat_map(|write| snapshot.named_by_rule(&write.id)));
+        change.add_to(&mut plan, snapshot.state(), &services, Author::Client(caller))?;
+        let effect = self.find_effect(&snapshot, &mut change, options).await?;
+        let revision = snapshot.state().zxid();
         drop(snapshot);
 
         let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
@@ -254,7 +270,6 @@ impl Operations {
     async fn find_effect(
         self: &Arc<Self>,
         snapshot: &Snapshot,
-        caller: &Caller,
         change: &mut PlannedChange,
         options: &ChangeOptions,
     ) -> OperationResult<Option<ChangeEffect>> {
@@ -264,7 +279,7 @@ impl Operations {
         }
         let book = self.rule_index(snapshot).await?;
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
-        let services = visible_services(snapshot, caller, None);
+        let services = services_in(snapshot, None);
         for rule in &rules {
             if rule.removes_weights() {
                 change.warnings.push(message!(
@@ -274,7 +289,7 @@ impl Operations {
             }
             change
                 .warnings
-                .extend(unknown_methods::find(&snapshot.state, &services, rule));
+                .extend(unknown_methods::find(snapshot.state(), &services, rule));
         }
         for service in services {
             if !rules.iter().any(|rule| governs(&rule.id, &service)) {

@@ -68,7 +68,7 @@ impl Operations {
     ) -> OperationResult<ChangeResult> {
         // A viewer may ask for a dry run. `publish` checks the permission to write.
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let change = plan_promotion(&Config::read(&snapshot.state, &id)?, &request, caller)?;
+        let change = plan_promotion(&snapshot.config(&id)?, &request, caller)?;
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
         let result = self.publish(snapshot, caller, change, &options).await?;
         if !request.dry_run

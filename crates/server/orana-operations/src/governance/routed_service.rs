@@ -1,4 +1,4 @@
-//! A Dubbo service as the code of a consumer sees it: URLs of providers, consumers and rules. Intents and dry
+//! A Dubbo service as the code of a consumer sees it: URLs of providers, consumers and rules. Rule templates and dry
 //! runs are functions of this value and of the rule documents.
 
 use std::collections::BTreeSet;

@@ -270,7 +270,7 @@ impl RuleIndex {
 
 impl Operations {
     pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> OperationResult<Arc<RuleIndex>> {
-        let state = snapshot.state.clone();
+        let state = snapshot.state().clone();
         let config_changes = snapshot.config_changes;
         self.blocking(move |operations| Ok(Arc::new(operations.rules.index(state, config_changes))))
             .await

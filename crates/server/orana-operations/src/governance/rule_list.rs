@@ -41,18 +41,17 @@ fn state_of(of_text: RuleState, has_services: bool) -> RuleState {
     }
 }
 
-/// The services with processes that a rule concerns, among those that the caller sees.
+/// The services with processes that a rule concerns.
 fn concerned_services<'s>(
     snapshot: &'s Snapshot,
-    caller: &'s Caller,
     namespace: &'s NamespaceId,
     key: &'s str,
 ) -> impl Iterator<Item = &'s Arc<Service>> {
     let (subject, kind) = rule_subject_of(key);
     let by_interface = match subject.split_once(':') {
-        Some((ServiceSelector::ANY, _)) => &snapshot.services[..],
-        Some((interface, _)) => snapshot.named(interface),
-        None => &[],
+        Some((ServiceSelector::ANY, _)) => snapshot.services().collect(),
+        Some((interface, _)) => snapshot.named(interface).collect(),
+        None => Vec::new(),
     };
     let is_subject = move |service: &Service| {
         // Consumers read tags only under the name of the providing application.
@@ -70,11 +69,7 @@ fn concerned_services<'s>(
         .chain(by_interface);
     candidates.filter(move |service| {
         let has_processes = service.provider_count() > 0 || !service.registered_consumers.is_empty();
-        service.id.namespace == *namespace
-            && has_processes
-            && is_subject(service)
-            && service.is_visible(caller)
-            && seen.insert(service.serial)
+        service.id.namespace == *namespace && has_processes && is_subject(service) && seen.insert(service.serial)
     })
 }
 
@@ -82,20 +77,17 @@ fn concerned_services<'s>(
 pub(crate) fn find_rules(
     book: &RuleIndex,
     snapshot: &Snapshot,
-    caller: &Caller,
     namespace: Option<&str>,
     is_wanted: impl Fn(&ConfigId) -> bool,
 ) -> Vec<FoundRule> {
     let is_found = |id: &ConfigId| {
-        namespace.is_none_or(|name| *id.namespace == *name)
-            && is_wanted(id)
-            && id.is_visible(&snapshot.named_by_rule(id), caller)
+        namespace.is_none_or(|name| *id.namespace == *name) && is_wanted(id) && snapshot.shows_config(id)
     };
     let mut found = Vec::new();
     for rule in book.all().filter(|rule| is_found(&rule.id)) {
         let key = rule.id.dubbo_key();
         let of_text = *rule.state_of_text.get_or_init(|| state_of_text(&key, &rule.text));
-        let mut services = concerned_services(snapshot, caller, &rule.id.namespace, &key);
+        let mut services = concerned_services(snapshot, &rule.id.namespace, &key);
         found.push(FoundRule {
             id: rule.id.clone(),
             state: state_of(of_text, services.next().is_some()),
@@ -131,8 +123,8 @@ impl FoundRule {
             clauses: Vec::new(),
         };
         if self.state != RuleState::Misplaced {
-            summary.config = summarize_config(&snapshot.state, &self.id, caller);
-            summary.services = concerned_services(snapshot, caller, &self.id.namespace, &key).count();
+            summary.config = summarize_config(snapshot.state(), &self.id, caller);
+            summary.services = concerned_services(snapshot, &self.id.namespace, &key).count();
         }
         summary
     }
@@ -159,17 +151,14 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
 impl Operations {
     /// Lists the rules.
     pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> OperationResult<RuleList> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let scope = match (&request.service, &request.application) {
             (Some(id), _) => Some(vec![find_service(
                 &snapshot,
                 caller,
                 ServiceRef::new(id, &request.namespace, &None),
             )?]),
-            (None, Some(name)) => {
-                let visible = snapshot.involving(name).filter(|service| service.is_visible(caller));
-                Some(visible.cloned().collect())
-            }
+            (None, Some(name)) => Some(snapshot.involving(name).cloned().collect()),
             (None, None) => None,
         };
         let book = self.rule_index(&snapshot).await?;
@@ -180,7 +169,7 @@ impl Operations {
                 let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
                 words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
-            let rules = find_rules(&book, &snapshot, &caller, request.namespace.as_deref(), is_wanted);
+            let rules = find_rules(&book, &snapshot, request.namespace.as_deref(), is_wanted);
             let pages = operations.pages(&request);
             let mut selected = pages.describing(&rules, |rule| rule.summarize(&snapshot, &caller))?;
             for rule in &mut selected.rows {

@@ -6,7 +6,7 @@ use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::message;
 use orana_api::rules::SwitchRule;
-use orana_catalog::{Access, Config, ConfigId, check_permissions};
+use orana_catalog::{Access, ConfigId};
 use orana_core::audit::AuditEvent;
 
 use super::configs::next_version;
@@ -27,9 +27,9 @@ impl Operations {
         let key = &request.data_id;
         let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
         let id = ConfigId::of_rule(&namespace, key)?;
-        let snapshot = self.catalog.snapshot().await?;
-        check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
-        let config = Config::read(&snapshot.state, &id)?;
+        let snapshot = self.catalog.view(caller).await?;
+        snapshot.check_config(caller, &id, Access::Read)?;
+        let config = snapshot.config(&id)?;
         let (_, kind) = rule_subject_of(key);
         let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {
             let cause = message!(

@@ -53,7 +53,7 @@ fn error_at(text: &str, offset: usize, message: &impl ToString) -> ContentError 
 }
 
 /// Replaces `//` and `/* */` comments with spaces, so that errors keep their positions. An unclosed comment stays.
-fn blank_json_comments(text: &str) -> String {
+pub(super) fn blank_json_comments(text: &str) -> String {
     let mut blanked = String::with_capacity(text.len());
     let mut rest = text;
     let mut in_string = false;

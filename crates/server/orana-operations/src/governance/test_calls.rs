@@ -109,7 +109,7 @@ impl Operations {
     /// Calls a method of a registered provider.
     pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> OperationResult<CallOutcome> {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
+        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
         let arguments = json::to_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
         let arguments = arguments.map_err(|error| {
             OperationError::invalid("arguments", message!(ArgumentsSyntax, "{error}", error = error))

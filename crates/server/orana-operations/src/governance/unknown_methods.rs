@@ -38,7 +38,7 @@ fn known_methods<'a>(state: &State, services: impl Iterator<Item = &'a Service>)
     (!known.is_empty()).then_some(known)
 }
 
-/// One finding for each such method. `services` are those that the caller sees.
+/// One warning for each such method. `services` are those that the caller sees.
 pub(super) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite) -> Vec<Message> {
     let key = rule.id.dubbo_key();
     let added =

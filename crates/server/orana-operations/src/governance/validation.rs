@@ -94,7 +94,7 @@ fn warn(syntax: &str, checked: Result<(), ContentError>) -> Vec<Message> {
     Vec::from_iter(checked.err().map(warning))
 }
 
-/// Returns the findings about a text that may be written.
+/// Returns the warnings about a text that may be written.
 pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<Message>> {
     let (_, kind) = rule_subject_of(key);
     let checked = match (kind, syntax_of(key, format)) {

@@ -184,6 +184,7 @@ fn describe_canary_change(history: &[HistoryEntry], id: &ConfigId, change: Canar
     let (addresses, label) = match change.audience {
         Audience::Addresses(addresses) => (addresses, None),
         Audience::Label(label) => (Vec::new(), Some(label)),
+        Audience::Stage(stage) => (canary::stage_addresses(&stage), None),
         Audience::Tag(_) => (Vec::new(), None),
     };
     let audit = change.audit.as_ref();
@@ -221,8 +222,8 @@ impl Operations {
         request: ListVersions,
     ) -> OperationResult<VersionList> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = history(&snapshot.state, &id)?;
-        let canary_changes = canary_history(&snapshot.state, &id)?;
+        let history = history(snapshot.state(), &id)?;
+        let canary_changes = canary_history(snapshot.state(), &id)?;
         drop(snapshot);
         let mut selected = self.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
@@ -275,7 +276,7 @@ impl Operations {
         request: RestoreVersion,
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = history(&snapshot.state, &id)?;
+        let history = history(snapshot.state(), &id)?;
         let entry = find_version(&history, &id, request.number)?;
         let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
             let cause = message!(
@@ -285,7 +286,7 @@ impl Operations {
             );
             return Err(OperationError::conflict(cause));
         };
-        let config = Config::read(&snapshot.state, &id)?;
+        let config = snapshot.config(&id)?;
         let write = PlannedWrite::new(&config, Some(version));
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&write, caller)?;
@@ -304,7 +305,7 @@ impl Operations {
 
     async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> OperationResult<(ConfigId, Vec<HistoryEntry>)> {
         let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
-        let history = history(&snapshot.state, &id)?;
+        let history = history(snapshot.state(), &id)?;
         Ok((id, history))
     }
 }

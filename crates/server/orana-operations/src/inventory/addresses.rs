@@ -11,7 +11,7 @@ use orana_member::wall_time;
 use orana_state::Address;
 
 use super::processes::describe_process;
-use super::{may_read_details, visible_services};
+use super::{may_read_details, services_in};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -53,9 +53,9 @@ impl Operations {
         request: GetAddress,
     ) -> OperationResult<AddressDetails> {
         let address = parse_address("host", &request.host)?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let words = SearchWords::new(request.q.as_deref());
-        let mut services = visible_services(&snapshot, caller, request.namespace.as_deref());
+        let mut services = services_in(&snapshot, request.namespace.as_deref());
         services.retain(|service| {
             registrations_at(service, &address).next().is_some()
                 && may_read_details(service, caller)

@@ -16,7 +16,7 @@ use orana_member::wall_time;
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
-use super::{may_read_details, visible_services};
+use super::{may_read_details, services_in};
 use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
@@ -68,6 +68,34 @@ pub(super) fn summarize<'s>(
     services: impl IntoIterator<Item = &'s Arc<Service>>,
 ) -> BTreeMap<ApplicationKey<'s>, ApplicationSummary<'s>> {
     summarize_some(services, |_| true)
+}
+
+/// The processes of one namespace.
+#[derive(Default)]
+pub(super) struct InstanceCounts {
+    pub(super) total: usize,
+    /// Those that serve at least one service, or only call services.
+    pub(super) serving: usize,
+}
+
+/// By namespace.
+pub(super) fn count_instances(services: &[Arc<ServiceHealth>]) -> BTreeMap<&str, InstanceCounts> {
+    let mut serving: HashSet<_, RandomState> = HashSet::default();
+    for health in services {
+        let providers = health.service.providers();
+        let providers = providers.filter(|one| one.is_serving() && health.disabling_rule(one).is_none());
+        serving.extend(providers.map(|provider| (&*health.service.id.namespace, &provider.address)));
+    }
+    let mut by_namespace: BTreeMap<&str, InstanceCounts> = BTreeMap::new();
+    for (key, application) in summarize(services.iter().map(|health| &health.service)) {
+        let counts = by_namespace.entry(key.namespace).or_default();
+        for (side, instance) in application.processes() {
+            counts.total += 1;
+            counts.serving +=
+                usize::from(side == Side::Consumer || serving.contains(&(key.namespace, &instance.address)));
+        }
+    }
+    by_namespace
 }
 
 /// Only the applications whose name is wanted.
@@ -162,7 +190,7 @@ impl Operations {
         caller: &Caller,
         request: ListApplications,
     ) -> OperationResult<ApplicationList> {
-        let services = visible_services(&self.catalog.snapshot().await?, caller, request.namespace.as_deref());
+        let services = services_in(&self.catalog.view(caller).await?, request.namespace.as_deref());
         let rates = CallRates::read(self, GroupBy::Application).await;
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -280,9 +308,9 @@ impl Operations {
         name: &str,
         namespace: Option<&str>,
     ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let book = self.rule_index(&snapshot).await?;
-        let services = self.services_around(&snapshot, caller, name, namespace).await;
+        let services = self.services_around(&snapshot, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
@@ -313,7 +341,7 @@ mod tests {
             "consumer://10.0.1.1/a.B?application=web&category=consumers&pid=1&timestamp=2",
             "consumer://10.0.1.1/a.C?application=web&category=consumers&pid=2",
         ]);
-        let summaries = summarize(snapshot.services.iter());
+        let summaries = summarize(snapshot.services());
         let counts = summaries.iter().map(|(key, summary)| {
             (
                 key.name,

@@ -148,10 +148,11 @@ mod tests {
     #[test]
     fn health_is_shared_until_it_is_old_or_a_write_concerns_it() {
         let snapshot = registry(&[]);
-        let book = RuleIndex::read(snapshot.state.clone());
+        let book = RuleIndex::read(snapshot.state().clone());
         let start = Instant::now();
         let cache = HealthCache::default();
-        for service in snapshot.services.iter() {
+        let services = Vec::from_iter(snapshot.services().cloned());
+        for service in &services {
             let health = ServiceHealth::new(service.clone(), Vec::new(), Vec::new(), Arc::default());
             cache.insert(&book, &Arc::new(health), start);
         }
@@ -160,19 +161,15 @@ mod tests {
             found.iter().flatten().count()
         };
 
-        assert_eq!(shared(&book, &snapshot.services, 999), SERVICES);
-        assert_eq!(shared(&book, &snapshot.services, 1_000), 0, "too old");
-        assert_eq!(
-            shared(&book, &snapshot.services[..10], 0),
-            0,
-            "a small request is exact"
-        );
+        assert_eq!(shared(&book, &services, 999), SERVICES);
+        assert_eq!(shared(&book, &services, 1_000), 0, "too old");
+        assert_eq!(shared(&book, &services[..10], 0), 0, "a small request is exact");
 
         let changed = registry(&["a.S7::.configurators"]);
-        let with_rule = RuleIndex::read(changed.state);
-        assert_eq!(shared(&with_rule, &snapshot.services, 0), SERVICES - 1);
-        let mut one_rebuilt = snapshot.services.to_vec();
-        one_rebuilt[3] = changed.services[3].clone();
+        let with_rule = RuleIndex::read(changed.state().clone());
+        assert_eq!(shared(&with_rule, &services, 0), SERVICES - 1);
+        let mut one_rebuilt = services.clone();
+        one_rebuilt[3] = changed.services().nth(3).unwrap().clone();
         assert_eq!(shared(&book, &one_rebuilt, 0), SERVICES - 1);
 
         cache.prune(start + MAX_REUSE_TIME);

@@ -11,6 +11,7 @@ use orana_api::services as api;
 use orana_catalog::{DisabledCause, Health, Instance, ListAudience, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
+use orana_state::gate::HoldReason;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 use orana_state::status::InstanceFacts;
 
@@ -71,6 +72,8 @@ fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
         _ if is_disabled_by_rule => StateCause::DisabledByRule,
         Health::Up => return None,
         Health::Starting(StartPhase::NotReady) => StateCause::NotReady,
+        Health::Starting(StartPhase::Gated(HoldReason::Delay)) => StateCause::GateDelay,
+        Health::Starting(StartPhase::Gated(_)) => StateCause::GateProbe,
         Health::Starting(StartPhase::WarmingUp) => StateCause::WarmingUp,
         Health::Suspect => StateCause::SelfPreservation,
         Health::Disconnected => StateCause::Disconnected,
@@ -147,7 +150,7 @@ impl Operations {
         request: GetInstance,
     ) -> OperationResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let provider = provider_at(&service, &address)?;

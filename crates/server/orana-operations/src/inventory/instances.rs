@@ -140,6 +140,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
     };
     let mut change = SettingChange {
         enabled: request.enabled,
+        opens_gate: request.enabled == Some(true),
         weight,
         check: method.map(|method| Some(HealthCheck { method, port: None })),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
@@ -196,7 +197,7 @@ impl Operations {
         caller: &Caller,
         request: ListConsumers,
     ) -> OperationResult<ConsumerList> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service_health = self
             .current_health(&snapshot, find_service(&snapshot, caller, wanted)?)
@@ -230,7 +231,7 @@ impl Operations {
         caller: &Caller,
         request: CompareInstances,
     ) -> OperationResult<Comparison> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
             caller,
@@ -259,7 +260,7 @@ impl Operations {
     ) -> OperationResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
+        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
         reject_remote(provider)?;
         let owner = owner_of(&service, provider);
@@ -300,7 +301,7 @@ impl Operations {
         caller: &Caller,
         wanted: ServiceRef<'_>,
     ) -> OperationResult<Arc<ServiceHealth>> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let service = find_service(&snapshot, caller, wanted)?;
         self.service_health(&snapshot, service).await
     }

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
 use orana_api::message;
+use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, Snapshot};
-use orana_core::{ServiceKey, nearest_name};
+use orana_core::{NamespaceId, ServiceKey, nearest_name};
 
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult};
@@ -63,17 +64,29 @@ impl<'a> ServiceRef<'a> {
         // Only the names of services are compared with each other, because a long id has many long prefixes.
         let known: BTreeSet<&str> = names
             .into_iter()
-            .filter(|name| !snapshot.named(name).is_empty())
+            .filter(|name| snapshot.named(name).next().is_some())
             .collect();
         let services = known.into_iter().flat_map(|name| snapshot.named(name));
         services.cloned().collect()
     }
 
-    /// The best fits among the services that the caller may see. Nothing is audited.
-    pub(crate) fn visible_candidates(&self, snapshot: &Snapshot, caller: &Caller) -> Vec<Arc<Service>> {
-        let mut visible = self.named(snapshot);
-        visible.retain(|service| service.is_visible(caller));
-        self.candidates(&visible).into_iter().cloned().collect()
+    /// The best fits in the snapshot. Nothing is audited.
+    pub(crate) fn find_all(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
+        self.candidates(&self.named(snapshot)).into_iter().cloned().collect()
+    }
+
+    /// Whether the caller could read such a service. This follows from the request alone, so that the error does not
+    /// reveal whether another team has one.
+    fn is_in_scope(&self, caller: &Caller) -> bool {
+        let parts = ServiceIdParts::of(self.id);
+        let namespace = NamespaceId::from_stored(parts.namespace.or(self.namespace).unwrap_or(DEFAULT_NAMESPACE));
+        let key = ServiceKey::parse(parts.name);
+        let id = ServiceId::new(
+            &namespace,
+            parts.group.or(self.group).unwrap_or(DEFAULT_GROUP),
+            key.interface(),
+        );
+        caller.sees(&id.directory().namespace, &id.directory().path)
     }
 
     /// The services that fit best: by their id, by their name or `GROUP/INTERFACE:VERSION`, or by their
@@ -109,17 +122,15 @@ impl<'a> ServiceRef<'a> {
     }
 }
 
-/// The services within the patterns of the caller, in one namespace or in all.
-pub(crate) fn visible_services(snapshot: &Snapshot, caller: &Caller, namespace: Option<&str>) -> Vec<Arc<Service>> {
-    let is_wanted = |service: &&Arc<Service>| {
-        namespace.is_none_or(|name| *service.id.namespace == *name) && service.is_visible(caller)
-    };
-    snapshot.services.iter().filter(is_wanted).cloned().collect()
+/// The services in one namespace, or in all.
+pub(crate) fn services_in(snapshot: &Snapshot, namespace: Option<&str>) -> Vec<Arc<Service>> {
+    let is_wanted = |service: &&Arc<Service>| namespace.is_none_or(|name| *service.id.namespace == *name);
+    snapshot.services().filter(is_wanted).cloned().collect()
 }
 
-/// Whether no ZooKeeper ACL hides the instances from the caller.
+/// Whether neither a ZooKeeper ACL nor the scopes of a mapped application hide the instances from the caller.
 pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
-    !service.is_protected || caller.overrides_acls()
+    (!service.is_protected || caller.overrides_acls()) && service.has_only_visible_providers(caller)
 }
 
 /// Whether the words occur in the id of a service or in the names of its applications.
@@ -161,7 +172,7 @@ pub(crate) fn find_service(
     wanted: ServiceRef<'_>,
 ) -> OperationResult<Arc<Service>> {
     let id = wanted.id;
-    let service = match &wanted.visible_candidates(snapshot, caller)[..] {
+    let service = match &wanted.find_all(snapshot)[..] {
         [service] => service.clone(),
         [one, other, ..] => {
             return Err(OperationError::not_found(message!(
@@ -173,10 +184,7 @@ pub(crate) fn find_service(
             )));
         }
         [] => {
-            if !wanted.candidates(&wanted.named(snapshot)).is_empty() {
-                return Err(caller.reject_foreign(id).into());
-            }
-            let in_scope = visible_services(snapshot, caller, wanted.namespace);
+            let in_scope = services_in(snapshot, wanted.namespace);
             let cause = match nearest_service(&in_scope, id) {
                 Some(nearest) => message!(
                     MisspeltService,
@@ -184,6 +192,9 @@ pub(crate) fn find_service(
                     id = id,
                     nearest = nearest
                 ),
+                None if !caller.sees_everything() && !wanted.is_in_scope(caller) => {
+                    return Err(caller.reject_foreign(id).into());
+                }
                 None => message!(UnknownService, "there is no service `{id}`", id = id),
             };
             return Err(OperationError::not_found(cause));
@@ -198,6 +209,13 @@ pub(crate) fn find_service(
     }
     if wanted.is_change && !service.is_writable(caller) {
         return Err(caller.reject_change(id).into());
+    }
+    if !service.has_only_visible_providers(caller) {
+        let reason = format!(
+            "`{id}` is provided by an application outside the scopes of `{}`; add `read:APPLICATION` to them",
+            caller.name()
+        );
+        return Err(caller.reject("access", id, AccessDenied::Forbidden(reason)).into());
     }
     if !may_read_details(&service, caller) {
         let reason = format!("a ZooKeeper ACL protects `{id}`; only administrators see its details");
@@ -236,13 +254,17 @@ mod tests {
             };
             let named = wanted.named(&snapshot);
             let found = wanted.candidates(&named);
-            assert_eq!(found.len(), wanted.candidates(&snapshot.services).len(), "{id}");
+            assert_eq!(
+                found.len(),
+                wanted.candidates(&services_in(&snapshot, None)).len(),
+                "{id}"
+            );
             let mut ids: Vec<String> = found.iter().map(|service| service.id.to_string()).collect();
             ids.sort_by_key(String::len);
             assert_eq!(ids.join(" "), expected, "{id}");
         }
         assert_eq!(
-            nearest_service(&snapshot.services, "carts").as_deref(),
+            nearest_service(&services_in(&snapshot, None), "carts").as_deref(),
             Some("a.Cart:1:")
         );
     }

@@ -7,6 +7,7 @@
 
 mod addresses;
 mod applications;
+mod cautions;
 mod health_cache;
 mod instance_details;
 mod instances;
@@ -14,7 +15,8 @@ mod lookup;
 mod namespaces;
 mod overview;
 mod persistent_instances;
-mod problems;
+mod problem_report;
+pub(crate) mod problems;
 mod processes;
 mod related_services;
 mod search;
@@ -23,12 +25,15 @@ mod services;
 mod site_policies;
 mod site_reasons;
 mod traffic;
+mod trends;
 mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use health_cache::HealthCache;
-pub(crate) use lookup::{ServiceRef, find_service, may_read_details, visible_services};
+pub(crate) use lookup::{ServiceRef, find_service, may_read_details, services_in};
 pub(crate) use namespaces::check_label;
 pub use namespaces::parse_namespace;
+pub use problem_report::{ServiceGauges, ServiceMetrics};
 pub(crate) use processes::{describe_health, describe_protocol_kind};
 pub(crate) use service_health::EvaluationCache;
+pub(crate) use trends::TrendHistory;

@@ -78,43 +78,26 @@ fn name_of(namespace: &Namespace) -> &str {
 fn count_drains(state: &State, id: &str) -> usize {
     let mut count = 0;
     for record in state.records(Area::Drains, &[]) {
-        let (_, namespace) = drain::split_name(record.name);
-        count += usize::from(namespace == Some(id));
+        count += usize::from(drain::DrainName::parse(record.name).namespace == Some(id));
     }
     count
 }
 
-/// The namespaces that the caller sees. A caller with patterns sees those that it is granted by name, and those in
-/// which it sees something. Blocks.
+/// The namespaces that the caller sees. A caller with scopes sees those that it is granted by name, and those in which
+/// it sees something. Blocks.
 fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> OperationResult<Vec<api::Namespace>> {
-    // Every page lists the namespaces, so the services are only read if their number is not enough.
-    let needs_services = |id: &str| caller.may_use_namespace(id) && !(is_brief && caller.sees_all_below(id, "/"));
     let counts = snapshot.service_counts();
-    let mut by_namespace: HashMap<&str, Vec<Arc<Service>>> = HashMap::new();
-    for id in counts.keys().filter(|id| needs_services(id)) {
-        by_namespace.insert(id, Vec::new());
-    }
-    if !by_namespace.is_empty() {
-        for service in snapshot.services.iter() {
-            if let Some(services) = by_namespace.get_mut(&*service.id.namespace)
-                && service.is_visible(caller)
-            {
-                services.push(service.clone());
-            }
-        }
+    // Every page lists the namespaces, so the services are only read if their number is not enough.
+    let mut by_namespace: HashMap<&NamespaceId, Vec<&Arc<Service>>> = HashMap::new();
+    for service in snapshot.services().take_while(|_| !is_brief) {
+        by_namespace.entry(&service.id.namespace).or_default().push(service);
     }
     let mut described = Vec::new();
     for namespace in Namespace::all(snapshot)? {
-        let services = by_namespace.remove(&*namespace.id);
-        let service_count = match &services {
-            Some(services) => services.len(),
-            None if caller.may_use_namespace(&namespace.id) => counts.get(&namespace.id).copied().unwrap_or(0),
-            None => 0,
-        };
-        let services = services.unwrap_or_default();
+        let service_count = counts.get(&namespace.id).copied().unwrap_or(0);
         let count_configs = || {
-            let configs = ConfigId::all_in_use(&snapshot.state, Some(&namespace.id));
-            configs.iter().filter(|id| id.is_visible(&services, caller)).count()
+            let configs = ConfigId::all_in_use(snapshot.state(), Some(&namespace.id));
+            configs.iter().filter(|id| snapshot.shows_config(id)).count()
         };
         let is_granted = caller
             .reading_bindings()
@@ -131,7 +114,7 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
             ..api::Namespace::default()
         };
         if !is_brief {
-            let applications = summarize(&services);
+            let applications = summarize(by_namespace.remove(&namespace.id).unwrap_or_default());
             row.instances = applications.values().map(|one| one.processes().len()).sum();
             row.configs = count_configs();
         }
@@ -141,8 +124,8 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
 }
 
 impl Operations {
-    /// Rejects a request that names an unknown namespace, by its id or in the id of a service. A namespace outside
-    /// the patterns of the caller passes, so that the answer does not tell whether it exists.
+    /// Rejects a request that names an unknown namespace, by its id or in the id of a service. A namespace outside the
+    /// caller's scopes passes, so that the answer does not tell whether it exists.
     ///
     /// # Errors
     /// With the code `unknown-namespace`.
@@ -158,11 +141,11 @@ impl Operations {
         if doubtful.is_empty() {
             return Ok(());
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let all = Namespace::all(&snapshot)?;
         for (id, service) in doubtful {
             // A ZooKeeper client can put `@` into a name.
-            let is_plain_name = |name: &String| snapshot.services.iter().any(|known| *known.id.name == **name);
+            let is_plain_name = |name: &String| snapshot.services().any(|known| *known.id.name == **name);
             if all.iter().all(|known| known.id != id) && !service.is_some_and(is_plain_name) {
                 return Err(unknown_namespace(id));
             }
@@ -176,7 +159,7 @@ impl Operations {
         caller: &Caller,
         request: ListNamespaces,
     ) -> OperationResult<NamespaceList> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             Ok(NamespaceList {
@@ -204,7 +187,7 @@ impl Operations {
             id => id.to_owned(),
         };
         let id = parse_namespace("id", &id)?;
-        check_label(&id, &label, &Namespace::all(&self.catalog.snapshot().await?)?)?;
+        check_label(&id, &label, &Namespace::all(&self.catalog.view(caller).await?)?)?;
         match self.catalog.create_namespace(caller, &id, &label).await {
             Ok(()) => self.find_namespace(caller, &id).await,
             Err(CatalogError::Conflict(_)) => Err(OperationError::conflict(message!(
@@ -224,7 +207,7 @@ impl Operations {
     ) -> OperationResult<api::Namespace> {
         caller.check_path("*", "/")?;
         let id = &request.id;
-        let all = Namespace::all(&self.catalog.snapshot().await?)?;
+        let all = Namespace::all(&self.catalog.view(caller).await?)?;
         let present = all.iter().find(|namespace| namespace.id == id.as_str());
         let present = present.ok_or_else(|| unknown_namespace(id))?;
         let NamespaceLabel { name, description } = present.label.clone().unwrap_or_default();
@@ -284,5 +267,36 @@ impl Operations {
         let list = self.list_namespaces(caller, ListNamespaces::default()).await?;
         let found = list.namespaces.into_iter().find(|namespace| namespace.id == id);
         found.ok_or_else(|| unknown_namespace(id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_name_of_a_namespace_is_one_short_line_that_no_other_namespace_uses() {
+        let label = |name: &str| NamespaceLabel {
+            name: name.to_owned(),
+            description: String::new(),
+        };
+        let all = [("dev", "Development"), ("prod", "live")].map(|(id, name)| Namespace {
+            id: NamespaceId::from_stored(id),
+            label: Some(label(name)),
+        });
+        for (case, id, name, is_accepted) in [
+            ("a free name", "test", "Testing", true),
+            ("its present name", "dev", "Development", true),
+            ("its own ID", "dev", "dev", true),
+            ("no name", "test", "", true),
+            ("the name of another namespace", "dev", "live", false),
+            ("the ID of another namespace", "dev", "prod", false),
+            ("no name, and its ID is another's name", "live", "", false),
+            ("128 characters", "test", "测".repeat(128).as_str(), true),
+            ("129 characters", "test", "a".repeat(129).as_str(), false),
+            ("two lines", "test", "a\nb", false),
+        ] {
+            assert_eq!(check_label(id, &label(name), &all).is_ok(), is_accepted, "{case}");
+        }
     }
 }

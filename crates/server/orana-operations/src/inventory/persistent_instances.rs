@@ -59,7 +59,7 @@ fn service_for(
         ServiceId::new(&namespace, group, &request.id)
     };
     caller.check_path(&id.directory().namespace, &id.directory().path)?;
-    let existing = snapshot.services.iter().find(|service| {
+    let existing = snapshot.services().find(|service| {
         service.id.namespace == id.namespace
             && service.id.group == id.group
             && service.id.short_name() == id.short_name()
@@ -120,7 +120,7 @@ impl Operations {
             ..ChangeInstance::default()
         };
         let values = setting_change(&values, NACOS_WEIGHT_UNIT)?;
-        let service = service_for(&self.catalog.snapshot().await?, caller, &request, &address)?;
+        let service = service_for(&self.catalog.view(caller).await?, caller, &request, &address)?;
         let record = InstanceRecord {
             weight: values.weight.unwrap_or(DEFAULT_WEIGHT),
             zone: (cluster != DEFAULT_CLUSTER).then(|| cluster.to_owned()),
@@ -156,7 +156,7 @@ impl Operations {
     ) -> OperationResult<Written> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.snapshot().await?, caller, wanted)?;
+        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
         reject_remote(provider)?;
         let owner = owner_of(&service, provider);

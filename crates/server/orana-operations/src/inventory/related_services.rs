@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orana_access::Caller;
 use orana_catalog::{ClientScope, Service, Snapshot, SubscriptionTarget};
 use orana_core::registry::tree;
 
@@ -18,22 +17,16 @@ fn subscribed_services(snapshot: &Snapshot, subject: &SubscriptionTarget) -> Vec
     };
     match subject {
         SubscriptionTarget::List { directory, .. } => snapshot.in_directory(directory).cloned().collect(),
-        SubscriptionTarget::AllApplications => snapshot
-            .services
-            .iter()
-            .filter(is_public_application)
-            .cloned()
-            .collect(),
+        SubscriptionTarget::AllApplications => snapshot.services().filter(is_public_application).cloned().collect(),
         SubscriptionTarget::Config(_) | SubscriptionTarget::Node(_) => Vec::new(),
     }
 }
 
-/// Those that the caller may see, each once, in the order of the snapshot.
-fn visible(mut services: Vec<Arc<Service>>, caller: &Caller, namespace: Option<&str>) -> Vec<Arc<Service>> {
+/// Those in the namespace, each once, in the order of the snapshot.
+fn distinct(mut services: Vec<Arc<Service>>, namespace: Option<&str>) -> Vec<Arc<Service>> {
     services.sort_unstable_by(|one, other| one.id.sort_key().cmp(&other.id.sort_key()));
     services.dedup_by_key(|service| service.serial);
-    services
-        .retain(|service| namespace.is_none_or(|name| *service.id.namespace == *name) && service.is_visible(caller));
+    services.retain(|service| namespace.is_none_or(|name| *service.id.namespace == *name));
     services
 }
 
@@ -42,7 +35,6 @@ impl Operations {
     pub(super) async fn possible_callees(
         &self,
         snapshot: &Snapshot,
-        caller: &Caller,
         applications: &BTreeSet<Arc<str>>,
         namespace: Option<&str>,
     ) -> Vec<Arc<Service>> {
@@ -62,20 +54,19 @@ impl Operations {
                 services.extend(subscribed_services(snapshot, subject));
             }
         }
-        visible(services, caller, namespace)
+        distinct(services, namespace)
     }
 
     /// The services that an application provides, and its [`Operations::possible_callees`].
     pub(super) async fn services_around(
         &self,
         snapshot: &Snapshot,
-        caller: &Caller,
         application: &str,
         namespace: Option<&str>,
     ) -> Vec<Arc<Service>> {
         let names = BTreeSet::from([Arc::from(application)]);
-        let mut services = self.possible_callees(snapshot, caller, &names, namespace).await;
+        let mut services = self.possible_callees(snapshot, &names, namespace).await;
         services.extend(snapshot.involving(application).cloned());
-        visible(services, caller, namespace)
+        distinct(services, namespace)
     }
 }

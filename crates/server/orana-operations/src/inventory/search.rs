@@ -13,7 +13,8 @@ use orana_state::State;
 
 use super::addresses::registrations_at;
 use super::lookup::has_words;
-use super::{may_read_details, parse_address, visible_services};
+use super::{may_read_details, parse_address, services_in};
+use crate::events::{self, EventQuery};
 use crate::governance::rule_list::find_rules;
 use crate::governance::test_calls;
 use crate::masking::{is_secret_name, mask_text};
@@ -151,9 +152,9 @@ impl Operations {
         if text.is_empty() {
             return Err(OperationError::missing("q"));
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let namespace = request.namespace.as_deref();
-        let services = visible_services(&snapshot, caller, namespace);
+        let services = services_in(&snapshot, namespace);
         let words = SearchWords::new(Some(&text));
         let mut readable = services.clone();
         readable.retain(|service| may_read_details(service, caller));
@@ -165,7 +166,9 @@ impl Operations {
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
         let book = self.rule_index(&snapshot).await?;
-        for service_health in self.shared_health(&book, first).await? {
+        let mut first = self.shared_health(&book, first).await?;
+        self.mark_crashed(caller, snapshot.state(), &mut first).await;
+        for service_health in first {
             let id = &service_health.service.id;
             hits.push(SearchHit {
                 namespace: Some(id.namespace.to_string()),
@@ -176,21 +179,63 @@ impl Operations {
             });
         }
 
-        let rules = find_rules(&book, &snapshot, caller, namespace, |id| {
-            words.occur_in(&id.display_data_id())
-        });
+        let rules = find_rules(&book, &snapshot, namespace, |id| words.occur_in(&id.display_data_id()));
         let stored = rules.iter().filter(|rule| rule.state != RuleState::Misplaced);
         hits.extend(stored.take(MAX_HITS).map(|rule| rule_hit(&rule.id)));
         hits.extend(self.config_hits(caller, &request).await?);
+        hits.extend(Box::pin(self.client_hits(caller, &request)).await?);
+        if matching_services == 0 {
+            hits.extend(self.former_service_hits(caller, &text, namespace).await);
+        }
 
         let revision = snapshot.revision;
-        let details = self.blocking(move |_| Ok(detail_hits(&snapshot.state, &readable, &text)));
+        let details = self.blocking(move |_| Ok(detail_hits(snapshot.state(), &readable, &text)));
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,
             services: matching_services,
             hits,
         })
+    }
+
+    async fn client_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> OperationResult<Vec<SearchHit>> {
+        if caller.is_guest() {
+            return Ok(Vec::new());
+        }
+        let survey = self.survey(caller).await?;
+        let (words, namespace) = (SearchWords::new(Some(&request.q)), request.namespace.clone());
+        self.blocking(move |_| {
+            let found = survey.search(&words, namespace.as_deref(), MAX_HITS).into_iter();
+            let hits = found.map(|process| SearchHit {
+                namespace: process.namespace,
+                detail: Some(process.name),
+                ..hit(SearchHitKind::Client, process.id)
+            });
+            Ok(hits.collect())
+        })
+        .await
+    }
+
+    /// The services in the event log with exactly this name or interface.
+    async fn former_service_hits(&self, caller: &Caller, name: &str, namespace: Option<&str>) -> Vec<SearchHit> {
+        let query = EventQuery {
+            subjects: vec![name.to_owned()],
+            namespace: namespace.map(str::to_owned),
+            events: events::REMOVALS.into(),
+            limit: MAX_HITS,
+            ..EventQuery::default()
+        };
+        let entries = self.search_events(caller, query).await;
+        let named = entries
+            .iter()
+            .map(events::describe)
+            .filter(|entry| entry.service == name);
+        let services = BTreeSet::from_iter(named.map(|entry| (entry.service_id, entry.namespace)));
+        let hits = services.into_iter().map(|(id, namespace)| SearchHit {
+            namespace: Some(namespace),
+            ..hit(SearchHitKind::FormerService, id)
+        });
+        hits.collect()
     }
 
     /// By name and by text.
@@ -223,11 +268,11 @@ mod tests {
             "dubbo://10.0.2.1:1/a.Stock?methods=reserve,query&revision=2.4.0&token=abc",
             "dubbo://10.0.3.1:1/a.Stock?methods=reserve,query&revision=2.3.1",
         ]);
-        let services: Vec<Arc<Service>> = snapshot.services.iter().cloned().collect();
+        let services: Vec<Arc<Service>> = snapshot.services().cloned().collect();
         let ids = |hits: Vec<SearchHit>| hits.into_iter().map(|hit| hit.id).collect::<Vec<_>>();
         assert_eq!(ids(host_hits(&services, "10.0.2")), ["10.0.2.1"]);
         let words = SearchWords::new(Some("RESER"));
-        assert_eq!(ids(method_hits(&snapshot.state, &services[0], &words)), ["reserve"]);
+        assert_eq!(ids(method_hits(snapshot.state(), &services[0], &words)), ["reserve"]);
         assert_eq!(ids(metadata_hits(&services[0], "revision", "2.4")), ["10.0.2.1:1"]);
         assert!(metadata_hits(&services[0], "token", "a").is_empty());
     }

@@ -6,12 +6,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_api::services::{BlockingRule, ServiceState};
+use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Snapshot, Subscriber};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 
+use super::cautions::cautions;
+use super::problems::why_none_serves;
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
 use crate::governance::{
     RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
@@ -24,6 +27,7 @@ const EVALUATION_TIME: Duration = Duration::from_secs(1);
 const MAX_EVALUATIONS: usize = 50_000;
 
 /// A service with what its consumers get.
+#[derive(Clone)]
 pub(super) struct ServiceHealth {
     pub(super) service: Arc<Service>,
     /// Those of its directory, at all members.
@@ -314,6 +318,45 @@ impl Operations {
         only_health(self.shared_health(&book, vec![service]).await?)
     }
 
+    /// For each service, whether its consumers get a provider, and the sentences that say so.
+    pub(crate) async fn describe_availability(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        services: Vec<Arc<Service>>,
+    ) -> OperationResult<Vec<(bool, Vec<Message>)>> {
+        let book = self.rule_index(snapshot).await?;
+        let describe = |health: &Arc<ServiceHealth>| {
+            let (id, total) = (&health.service.id, health.service.provider_count());
+            let reason = match health.blocked_by() {
+                Some(blocking) => message!(
+                    ExplainBlocked,
+                    "the rule `{rule}` leaves consumers of `{id}` without a provider; `--method` shows how",
+                    rule = blocking.rule,
+                    id = id
+                ),
+                None => message!(
+                    ExplainServing,
+                    "{serving} of {total} instances of `{id}` are serving",
+                    serving = health.serving,
+                    total = total,
+                    id = id
+                ),
+            };
+            let mut reasons = vec![reason];
+            if health.service.serving == 0 {
+                reasons.extend(why_none_serves(&health.service, wall_time()));
+            }
+            reasons.extend(cautions(&health.service));
+            (!health.is_failing(), reasons)
+        };
+        Ok(self
+            .shared_health(&book, services)
+            .await?
+            .iter()
+            .map(describe)
+            .collect())
+    }
+
     /// The health of one service with its present subscribers, for a page that shows which list each of them has.
     pub(super) async fn current_health(
         self: &Arc<Self>,
@@ -373,7 +416,7 @@ mod tests {
             ("dubbo://h:1/a.B?weight=0", ServiceState::Degraded),
             ("dubbo://h:1/a.B?weight=0&enabled=false", ServiceState::NoProvider),
         ] {
-            let service = crate::fixture::snapshot_of(&[url]).services[0].clone();
+            let service = crate::fixture::snapshot_of(&[url]).services().next().unwrap().clone();
             let health = ServiceHealth::new(service, Vec::new(), Vec::new(), Arc::default());
             assert_eq!(health.state, expected, "{url}");
         }

@@ -15,10 +15,11 @@ use orana_core::{ServiceKey, Timestamp};
 use orana_state::InstanceEvent;
 
 use super::lookup::{has_words, nearest_service};
+use super::problems::provider_ids;
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
-use super::{ServiceRef, find_service, may_read_details, visible_services};
+use super::{ServiceRef, find_service, may_read_details, services_in};
 use crate::events::{self, EventQuery};
 use crate::governance::test_calls;
 use crate::monitor::{CallRates, GroupBy};
@@ -151,14 +152,13 @@ fn passes(
 fn retain_wanted(
     standings: &mut Vec<Arc<ServiceHealth>>,
     snapshot: &Snapshot,
-    caller: &Caller,
     request: &ListServices,
     rates: &CallRates,
 ) {
     standings.retain(|service_health| {
         let neighbors = || {
             let in_directory = snapshot.in_directory(service_health.service.id.directory());
-            in_directory.filter(|other| other.is_visible(caller)).count()
+            in_directory.count()
         };
         request.app.as_ref().is_none_or(|name| service_health.involves(name))
             && request
@@ -180,7 +180,7 @@ impl Operations {
         caller: &Caller,
         request: ListServices,
     ) -> OperationResult<ServiceList> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let pages = self.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
         // The totals and the hints of a search need all services. The plain list of one application does not.
         let only_application = request
@@ -189,8 +189,8 @@ impl Operations {
             .filter(|_| request.sort.is_none() && request.q.is_none());
         let has_totals = only_application.is_none();
         let visible = match only_application {
-            Some(name) => self.services_around(&snapshot, caller, name, None).await,
-            None => visible_services(&snapshot, caller, None),
+            Some(name) => self.services_around(&snapshot, name, None).await,
+            None => services_in(&snapshot, None),
         };
         let words = SearchWords::new(request.q.as_deref());
         let mut found = visible.clone();
@@ -214,7 +214,8 @@ impl Operations {
         if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
-            let standings = self.shared_health(&book, selected.rows).await?;
+            let mut standings = self.shared_health(&book, selected.rows).await?;
+            self.mark_crashed(caller, snapshot.state(), &mut standings).await;
             let services = standings
                 .iter()
                 .map(|service_health| describe(service_health, caller, &rates));
@@ -227,11 +228,12 @@ impl Operations {
             });
         }
         let mut standings = self.shared_health(&book, found).await?;
+        self.mark_crashed(caller, snapshot.state(), &mut standings).await;
         let caller = caller.clone();
         self.blocking(move |_| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
             let totals = has_totals.then(|| totals(&standings, &rates));
-            retain_wanted(&mut standings, &snapshot, &caller, &request, &rates);
+            retain_wanted(&mut standings, &snapshot, &request, &rates);
             let pages = if is_worst_first {
                 standings.sort_by_cached_key(|service_health| {
                     (Urgency::of(service_health, &rates), shown_name(&service_health.service))
@@ -263,16 +265,18 @@ impl Operations {
         caller: &Caller,
         request: GetService,
     ) -> OperationResult<ServiceDetails> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let service_health = self.service_health(&snapshot, service.clone()).await?;
+        let mut service_health = self.service_health(&snapshot, service.clone()).await?;
+        self.mark_crashed(caller, snapshot.state(), std::slice::from_mut(&mut service_health))
+            .await;
         let rates = CallRates::read(self, GroupBy::Service).await;
-        let mut elsewhere = snapshot.named(service.id.interface()).to_vec();
-        elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0 && other.is_visible(caller));
+        let mut elsewhere = Vec::from_iter(snapshot.named(service.id.interface()));
+        elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0);
         let elsewhere = elsewhere.iter().map(|other| OtherService {
             id: other.id.to_string(),
             namespace: other.id.namespace.to_string(),
@@ -281,18 +285,18 @@ impl Operations {
         Ok(ServiceDetails {
             service: describe(&service_health, caller, &rates),
             revision: snapshot.revision,
-            methods: test_calls::methods(&snapshot.state, &service)?,
+            methods: test_calls::methods(snapshot.state(), &service)?,
             mapped_applications: service.mapped_applications.clone(),
             mapped_providers: service.mapped_providers.len(),
             listed_as_healthy: self.catalog.listed_as_healthy(&service).len(),
             provided_elsewhere: elsewhere.collect(),
-            last_departure: self.last_departure(caller, &service).await,
+            last_departure: self.last_departure(caller, &snapshot, &service).await,
         })
     }
 
     /// Removes a service that has no instances and no consumers.
     pub async fn remove_service(self: &Arc<Self>, caller: &Caller, request: RemoveService) -> OperationResult<Written> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
             caller,
@@ -308,7 +312,7 @@ impl Operations {
     }
 
     /// How the last provider went, if none is serving.
-    async fn last_departure(&self, caller: &Caller, service: &Service) -> Option<EventEntry> {
+    async fn last_departure(&self, caller: &Caller, snapshot: &Snapshot, service: &Service) -> Option<EventEntry> {
         if service.serving > 0 {
             return None;
         }
@@ -328,9 +332,13 @@ impl Operations {
             ..EventQuery::default()
         };
         let departures = self.search_events(caller, query).await;
+        let ids = provider_ids(service, |id| {
+            let mut applications = snapshot.in_directory(id.directory());
+            applications.any(|application| application.provider_count() > 0)
+        });
         departures
             .iter()
-            .find(|entry| entry.is_local_provider())
+            .find(|entry| entry.is_local_provider() && ids.contains(&entry.service_id().to_string()))
             .map(events::describe)
     }
 }

@@ -18,7 +18,7 @@ use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
 
 use super::site_reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
-use super::{ServiceRef, find_service, may_read_details, visible_services};
+use super::{ServiceRef, find_service, may_read_details, services_in};
 use crate::operations::record_change;
 use crate::{OperationResult, Operations, sites};
 
@@ -47,7 +47,8 @@ fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Serv
 /// another site could bring them back.
 fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
     if policy == SitePolicy::Both {
-        let present = mapped_applications(snapshot, interface);
+        // The request fails if one of them is outside the caller's scopes, instead of having half of its effect.
+        let present = mapped_applications(&snapshot.unrestricted(), interface);
         return present.iter().map(|application| application.id.clone()).collect();
     }
     let names = interface.mapped_applications.iter();
@@ -59,22 +60,21 @@ fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: Sit
 /// Says that the calls of an interface leave this site through an application, if they can.
 fn find_detour(snapshot: &Snapshot, interface: &Service, links: &[SiteLink]) -> Option<Message> {
     let applications = mapped_applications(snapshot, interface);
-    let describe = |application: &Arc<Service>| describe_selection(&snapshot.state, application, links);
+    let describe = |application: &Arc<Service>| describe_selection(snapshot.state(), application, links);
     let selections: Vec<SiteSelection> = applications.iter().map(describe).collect();
     explain_detour(&interface.id.to_string(), &selections)
 }
 
 /// The interfaces of an application that the caller sees, and that are mapped to others, too.
-fn shared_interfaces<'s>(snapshot: &'s Snapshot, caller: &Caller, application: &ServiceId) -> Vec<&'s Service> {
+fn shared_interfaces<'s>(snapshot: &'s Snapshot, application: &ServiceId) -> Vec<&'s Service> {
     let is_shared = |interface: &&Service| {
         let names = &interface.mapped_applications;
         names.len() > 1
             && interface.id.namespace == application.namespace
             && *application.group == *DEFAULT_GROUP
             && names.iter().any(|name| **name == *application.name)
-            && interface.is_visible(caller)
     };
-    snapshot.services.iter().map(Arc::as_ref).filter(is_shared).collect()
+    snapshot.services().map(Arc::as_ref).filter(is_shared).collect()
 }
 
 fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
@@ -126,7 +126,7 @@ impl Operations {
         caller: &Caller,
         request: GetServiceSites,
     ) -> OperationResult<ServiceSites> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         self.service_sites(caller, &snapshot, &service).await
@@ -138,7 +138,7 @@ impl Operations {
         caller: &Caller,
         request: SetSitePolicy,
     ) -> OperationResult<ServiceSites> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&snapshot, caller, wanted)?;
         let policy = match request.policy {
@@ -149,7 +149,7 @@ impl Operations {
         let action = format!("site policy {}", request.policy);
         let mut changed = vec![service.id.clone()];
         changed.extend(applications_for_policy(&snapshot, &service, policy));
-        changed.retain(|id| policy_of(&snapshot.state, id) != request.policy);
+        changed.retain(|id| policy_of(snapshot.state(), id) != request.policy);
         drop(snapshot);
         let mut writes = Vec::new();
         for id in &changed {
@@ -165,9 +165,9 @@ impl Operations {
             let note = AuditNote::new(event, request.reason.as_deref());
             self.commit(caller, note, record_change(writes)).await??;
         }
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         // A service that only its policy has kept is gone now.
-        let present = snapshot.services.iter().find(|other| other.id == service.id);
+        let present = snapshot.services().find(|other| other.id == service.id);
         self.service_sites(caller, &snapshot, present.unwrap_or(&service)).await
     }
 
@@ -177,10 +177,10 @@ impl Operations {
         caller: &Caller,
         request: ListSitePolicies,
     ) -> OperationResult<SitePolicyList> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let mut policies = Vec::new();
-        for service in visible_services(&snapshot, caller, request.namespace.as_deref()) {
-            let policy = policy_of(&snapshot.state, &service.id);
+        for service in services_in(&snapshot, request.namespace.as_deref()) {
+            let policy = policy_of(snapshot.state(), &service.id);
             if policy != api::SitePolicy::default() {
                 let service = service.id.to_string();
                 policies.push(ServicePolicy { service, policy });
@@ -204,9 +204,9 @@ impl Operations {
         service: &Service,
     ) -> OperationResult<ServiceSites> {
         let links = self.describe_links().await?;
-        let state = &snapshot.state;
+        let state = snapshot.state();
         let mut applications = mapped_applications(snapshot, service);
-        applications.retain(|application| application.is_visible(caller) && may_read_details(application, caller));
+        applications.retain(|application| may_read_details(application, caller));
         let mut own = describe_selection(state, service, &links);
         let is_unused = own.local_instances == 0 && own.sites.iter().all(|remote| remote.instances == 0);
         if is_unused && !applications.is_empty() {
@@ -222,7 +222,7 @@ impl Operations {
                     None => own.reasons.push(detour),
                 }
             }
-            let shared = shared_interfaces(snapshot, caller, &service.id).into_iter();
+            let shared = shared_interfaces(snapshot, &service.id).into_iter();
             let detours = shared.filter_map(|interface| find_detour(snapshot, interface, &links));
             own.reasons.extend(detours.take(MAX_DETOURS));
         }

@@ -32,7 +32,7 @@ impl LocalAbsence {
             Health::Suspect | Health::Disconnected | Health::Hidden => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => LocalAbsence::MissedHeartbeats,
             Health::Unhealthy(_) => LocalAbsence::Unhealthy,
-            Health::Starting(StartPhase::NotReady) => LocalAbsence::Starting,
+            Health::Starting(StartPhase::NotReady | StartPhase::Gated(_)) => LocalAbsence::Starting,
             Health::Up | Health::Starting(StartPhase::WarmingUp) => return None,
         })
     }

@@ -10,10 +10,12 @@ use orana_api::monitor::CallStatistics;
 use orana_api::traffic::{
     CallerGroup, GetTraffic, InstanceShare, ParameterValue, ParameterValues, ServiceTraffic, WeightCause,
 };
+use orana_api::{Message, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_core::Address;
 use orana_member::wall_time;
 
+use super::cautions::cautions;
 use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
 use super::services::describe;
@@ -116,6 +118,28 @@ fn describe_share(provider: &Instance, routed: Option<&RoutedShare>, has_weight_
     }
 }
 
+/// The callers that do not follow these shares. Equal shares hold for every load balancer.
+fn share_conditions(kind: ServiceKind, shares: &[InstanceShare]) -> Vec<Message> {
+    let mut conditions = Vec::new();
+    let mut weights = shares.iter().filter(|one| one.share > 0.0).map(|one| one.weight);
+    let first = weights.next();
+    if kind == ServiceKind::Plain && weights.any(|weight| Some(weight) != first) {
+        conditions.push(message!(
+            ShareNeedsWeights,
+            "these shares hold only for callers that balance by weight; Spring Cloud's default load balancer splits calls \
+             evenly"
+        ));
+    }
+    if shares.iter().any(|one| one.cause == Some(WeightCause::WarmUp)) {
+        conditions.push(message!(
+            ShareWarmUp,
+            "Dubbo 3 consumers that discover providers by interface may ignore the warm-up, and give a new instance its full \
+             share at once"
+        ));
+    }
+    conditions
+}
+
 /// The parameters with few and short values in which the providers differ.
 fn dividing_parameters(service: &Service) -> Vec<ParameterValues> {
     let mut by_name: BTreeMap<String, BTreeMap<String, Vec<String>>> = BTreeMap::new();
@@ -173,14 +197,14 @@ impl Operations {
         caller: &Caller,
         request: GetTraffic,
     ) -> OperationResult<ServiceTraffic> {
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
         let namespace = service.id.namespace.clone();
         let book = self.rule_index(&snapshot).await?;
         let service_health = self.service_health(&snapshot, service.clone()).await?;
         let mut callees = self
-            .possible_callees(&snapshot, caller, &service.provided_by, Some(&namespace))
+            .possible_callees(&snapshot, &service.provided_by, Some(&namespace))
             .await;
         callees.retain(|other| other.id != service.id);
         let mut standings = self.shared_health(&book, callees).await?;
@@ -221,6 +245,8 @@ impl Operations {
                 traffic.shares.push(share);
             }
             traffic.shares.sort_by(|one, other| one.address.cmp(&other.address));
+            traffic.share_conditions = share_conditions(service.kind, &traffic.shares);
+            traffic.cautions = cautions(&service);
             traffic.parameters = dividing_parameters(&service);
             traffic.callers = callers(&service_health, &by_caller);
 

@@ -6,6 +6,7 @@ use orana_api::monitor::CallStatistics;
 use orana_api::services::{ServiceState, ServiceTotals};
 use orana_catalog::{Service, ServiceKind};
 
+use super::applications::count_instances;
 use super::service_health::ServiceHealth;
 use crate::monitor::CallRates;
 
@@ -59,8 +60,32 @@ pub(super) fn totals(standings: &[Arc<ServiceHealth>], rates: &CallRates) -> Ser
         totals.problems += usize::from(Urgency::of(service_health, rates).is_problem());
         totals.interfaces += usize::from(service_health.service.kind == ServiceKind::Interface);
         totals.applications += usize::from(service_health.service.kind == ServiceKind::Application);
-        totals.providers += service_health.service.provider_count();
-        totals.serving += service_health.serving;
+    }
+    for counts in count_instances(standings).into_values() {
+        totals.instances += counts.total;
+        totals.serving += counts.serving;
     }
     totals
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calls_fail_from_five_errors_that_are_five_percent_of_all_calls() {
+        for (case, errors, error_share, expected) in [
+            ("at both thresholds", Some(5), Some(0.05), true),
+            ("all calls, but too few", Some(4), Some(1.0), false),
+            ("many errors, but a small share", Some(499), Some(0.0499), false),
+            ("no statistics", None, None, false),
+        ] {
+            let calls = CallStatistics {
+                errors,
+                error_share,
+                ..CallStatistics::default()
+            };
+            assert_eq!(calls_fail(&calls), expected, "{case}");
+        }
+    }
 }

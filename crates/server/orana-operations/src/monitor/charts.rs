@@ -9,7 +9,7 @@ use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, St
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{Snapshot, application_directory};
-use orana_core::Timestamp;
+use orana_core::{Secret, Timestamp};
 use orana_member::wall_time;
 use orana_state::InstanceEvent;
 
@@ -18,7 +18,7 @@ use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
 use crate::audit::AuditQuery;
 use crate::events::EventQuery;
-use crate::inventory::{ServiceRef, find_service, visible_services};
+use crate::inventory::{ServiceRef, find_service, services_in};
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 
@@ -72,7 +72,7 @@ fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> OperationResult
     })
 }
 
-/// Checks the patterns of the caller, and names the service as the reports do.
+/// Checks the caller's scopes, and names the service as the reports do.
 fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> OperationResult<()> {
     if let Some(id) = &query.service
         && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &query.namespace, &None))
@@ -97,7 +97,7 @@ impl Operations {
     pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> OperationResult<Series> {
         let now = wall_time();
         let mut query = to_query(&request, GroupBy::Nothing, now)?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         authorize(&mut query, &snapshot, caller)?;
         let prometheus = self.prometheus_for(request.source);
         let (_, points) = self
@@ -164,7 +164,7 @@ impl Operations {
         };
         let mut query = to_query(&period, by.unwrap_or_default().into(), wall_time())?;
         query.step = query.to - query.from;
-        authorize(&mut query, &self.catalog.snapshot().await?, caller)?;
+        authorize(&mut query, &self.catalog.view(caller).await?, caller)?;
 
         let words = SearchWords::new(q.as_deref());
         let mut rows = Vec::new();
@@ -184,11 +184,11 @@ impl Operations {
     }
 
     /// The Prometheus server that answers a request.
-    fn prometheus_for(&self, source: Option<StatisticsSource>) -> Option<&str> {
+    fn prometheus_for(&self, source: Option<StatisticsSource>) -> Option<&Secret> {
         if source == Some(StatisticsSource::Reports) {
             return None;
         }
-        self.config.prometheus.as_deref()
+        self.config.prometheus.as_ref()
     }
 
     /// The registrations of providers of the chart's subject.
@@ -205,6 +205,7 @@ impl Operations {
             to: Some(start_of_minute(query.to)),
             limit: MAX_RELEASE_MARKS,
             max_files: Some(4),
+            ..EventQuery::default()
         };
         let entries = self.search_events(caller, starts).await.into_iter();
         let of_providers = entries.filter(|entry| entry.is_local_provider());
@@ -232,11 +233,11 @@ impl Operations {
             limit: MAX_CHANGE_MARKS,
             ..AuditQuery::default()
         };
-        let scope = ChartScope::new(query, visible_services(&snapshot, caller, query.namespace.as_deref()));
+        let scope = ChartScope::new(query, services_in(&snapshot, query.namespace.as_deref()));
         let caller = caller.clone();
         self.blocking(move |_| {
             let entries = period
-                .search(&snapshot.state, &caller, |entry| scope.includes(entry))
+                .search(snapshot.state(), &caller, |entry| scope.includes(entry))
                 .into_iter();
             Ok(entries
                 .map(|entry| SeriesMark {

@@ -15,7 +15,7 @@ use orana_member::wall_time;
 use super::query::{minute_of, start_of_minute};
 use super::{CallTotals, GroupBy, INCOMPLETE_MINUTES, SeriesQuery, service};
 use crate::Operations;
-use crate::inventory::visible_services;
+use crate::inventory::services_in;
 
 /// The minutes that count as the present, besides the running one.
 const RECENT_MINUTES: u32 = INCOMPLETE_MINUTES + 1;
@@ -156,11 +156,11 @@ impl Operations {
         if points.is_empty() {
             return Vec::new();
         }
-        let Ok(snapshot) = self.catalog.snapshot().await else {
+        let Ok(snapshot) = self.catalog.view(caller).await else {
             return Vec::new();
         };
         let mut failing = Vec::new();
-        for service in visible_services(&snapshot, caller, namespace) {
+        for service in services_in(&snapshot, namespace) {
             let prefix = format!("{} {} ", service.id.namespace, service.id.short_name());
             for (name, steps) in points.range(prefix.clone()..) {
                 let Some(method) = name.strip_prefix(&prefix) else {

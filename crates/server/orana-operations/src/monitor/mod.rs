@@ -8,7 +8,7 @@
 mod chart_scope;
 mod charts;
 pub(crate) mod jumps;
-mod prometheus;
+pub(crate) mod prometheus;
 mod query;
 mod report_namespace;
 mod service;
@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_api::monitor::CallStatistics;
+use orana_core::Secret;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 
@@ -99,7 +100,7 @@ impl CallRates {
 impl Operations {
     /// Both sides report each call, so they are never added. Without a side in the query, the reports of
     /// consumers count only if providers have sent none.
-    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&str>) -> OperationResult<PointsByName> {
+    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<PointsByName> {
         let mut joined = PointsByName::new();
         for is_consumer in query.is_consumer.map_or(vec![false, true], |side| vec![side]) {
             let query = SeriesQuery {
@@ -107,7 +108,7 @@ impl Operations {
                 ..query.clone()
             };
             let points: Vec<SeriesPoint> = match prometheus {
-                Some(url) => prometheus::query(url, &query).await?,
+                Some(url) => prometheus::query(url.expose(), &query).await?,
                 None => self.ask_members(&MemberQuery::Series(query)).await,
             };
             for (name, minute, totals) in points {

@@ -1,4 +1,4 @@
-//! Answers a question about statistics from the metrics of Dubbo 3 in a Prometheus server.
+//! Queries a Prometheus server: for statistics from the metrics of Dubbo 3, and for the checks of a rollout.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::percent;
 use orana_state::Address;
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery};
 use crate::OperationError;
@@ -19,6 +20,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// The version in a call of a service that has none.
 const NO_VERSION: &str = "0.0.0";
 const MAX_RESPONSE_BYTES: usize = 16 << 20;
+const INSTANT_TIMEOUT: Duration = Duration::from_secs(3);
+const MAX_INSTANT_BYTES: usize = 1 << 20;
 
 /// Aggregation, function and metric, and the field that gets the result.
 type MetricColumn = (&'static str, &'static str, &'static str, fn(&mut CallTotals, f64));
@@ -59,6 +62,55 @@ struct RangeSeries {
     /// Seconds since 1970, and the value as a text.
     #[serde(default)]
     values: Vec<(f64, String)>,
+}
+
+/// The answer to an instant query whose result is a vector.
+#[derive(Deserialize)]
+struct InstantResponse {
+    data: InstantVector,
+}
+
+#[derive(Deserialize)]
+struct InstantVector {
+    result: Vec<InstantSample>,
+}
+
+#[derive(Deserialize)]
+struct InstantSample {
+    /// Seconds since 1970, and the value as a text.
+    value: (f64, String),
+}
+
+/// The largest current value of a query; `None` if it has no series, or only NaN as the ratio of two zeros is.
+///
+/// # Errors
+/// If Prometheus does not respond within three seconds, or rejects the query.
+pub(crate) async fn largest_value(server: &str, query: &str) -> Result<Option<f64>, String> {
+    let client = HttpClient::new(HttpSettings::new(INSTANT_TIMEOUT, MAX_INSTANT_BYTES));
+    let url = format!(
+        "{}/api/v1/query?query={}",
+        server.trim_end_matches('/'),
+        percent::encode(query)
+    );
+    let response: InstantResponse = get_json(&client, url).await?;
+    let values = response
+        .data
+        .result
+        .iter()
+        .filter_map(|sample| sample.value.1.parse::<f64>().ok());
+    Ok(values.filter(|value| !value.is_nan()).reduce(f64::max))
+}
+
+async fn get_json<T: DeserializeOwned>(client: &HttpClient, url: String) -> Result<T, String> {
+    let request = Request::get(url)
+        .body(Default::default())
+        .map_err(|error| error.to_string())?;
+    let body = client
+        .send(request)
+        .await
+        .map_err(|error| error.to_string())?
+        .into_body();
+    serde_json::from_slice(&body).map_err(|_| excerpt(&body))
 }
 
 /// A JSON string is a valid string of PromQL.
@@ -138,15 +190,7 @@ async fn read_column(
         server.trim_end_matches('/'),
         percent::encode(&expression(query, column))
     );
-    let request = Request::get(url)
-        .body(Default::default())
-        .map_err(|error| error.to_string())?;
-    let body = client
-        .send(request)
-        .await
-        .map_err(|error| error.to_string())?
-        .into_body();
-    let response: RangeResponse = serde_json::from_slice(&body).map_err(|_| excerpt(&body))?;
+    let response: RangeResponse = get_json(client, url).await?;
     let (.., set_value) = column;
     let mut points = Vec::new();
     for series in &response.data.result {

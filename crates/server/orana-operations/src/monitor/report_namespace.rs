@@ -66,9 +66,9 @@ impl ReportNamespaces {
         {
             return Some(index);
         }
-        let snapshot = catalog.snapshot().await.ok()?;
+        let snapshot = catalog.unrestricted_view().await.ok()?;
         let mut services: HashMap<String, Vec<Arc<Service>>> = HashMap::new();
-        for service in snapshot.services.iter().filter(|service| service.id.key().is_some()) {
+        for service in snapshot.services().filter(|service| service.id.key().is_some()) {
             services
                 .entry(service.id.short_name().into_owned())
                 .or_default()

@@ -74,9 +74,11 @@ impl LinkFailure {
             ClientFailure::Http(HttpError::TooLong(limit)) => {
                 rejected(format!("sends a response of more than {limit} bytes"))
             }
-            ClientFailure::Http(HttpError::NotConnected(cause)) if cause.contains("peer certificate") => rejected(
-                format!("has a certificate that this site does not accept ({cause}); check `--ca` and `--url`"),
-            ),
+            ClientFailure::Http(HttpError::NotConnected(cause)) if cause.kind.is_about_server_certificate() => {
+                rejected(format!(
+                    "has a certificate that this site does not accept ({cause}); check `--ca` and `--url`"
+                ))
+            }
             ClientFailure::Http(cause) => LinkFailure {
                 is_silence: true,
                 ..silent(format!("is not responding: {cause}"))

@@ -1,6 +1,6 @@
 //! Writes the pages of another site into the state, and keeps count of the copies.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::RandomState;
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
-use orana_state::{Command, CommandAction, LeaseId, RejectionReason, State};
+use orana_state::{Command, CommandAction, LeaseId, RejectionReason, ServiceDirectory, State};
 
 use super::connection::LinkFailure;
 use super::copy_plan::{
@@ -22,12 +22,18 @@ use crate::Operations;
 
 /// Local applications can add themselves to a mapping at the same time.
 const MAX_DESCRIPTION_ATTEMPTS: usize = 16;
+/// What the copies of one remote account may add to a nearly full state, in percent of its limit. This is half of what a
+/// local account may add, which leaves room for changes of the copies that exist.
+const SHARE_PERCENT: u64 = 5;
 
 /// One pass over the offer of a site: all its instances, and then their changes. After an error, the state may differ
 /// from the count, so the follower starts a new pass.
 pub(super) struct SiteCopier {
     operations: Arc<Operations>,
     planner: Arc<CopyPlanner>,
+    /// The first remote account that was named for each directory. It pays for all copies there, so that it is also credited
+    /// for their removal. Whoever can register in a directory can disturb that service anyway.
+    accounts: BTreeMap<ServiceDirectory, u64>,
     tally: CopyTally,
     /// The keys of the copies that the other site has named in this pass, until it has named all.
     confirmed: Option<HashSet<u64>>,
@@ -52,6 +58,7 @@ impl SiteCopier {
                 max_instances: link.max_instances,
                 hasher: RandomState::new(),
             }),
+            accounts: BTreeMap::new(),
             tally: CopyTally::default(),
             confirmed: Some(HashSet::new()),
             kept_local: BTreeSet::new(),
@@ -80,9 +87,15 @@ impl SiteCopier {
     pub(super) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
         if !directories.is_empty() {
             let count = self.tally.count;
-            // The rest of the state is for local clients.
-            let has_room = !self.operations.member.state_usage().is_nearly_full();
-            let plan = self.with_state(move |planner, state| planner.plan_page(state, directories, count, has_room));
+            let share = self.operations.member.state_usage().max_bytes / 100 * SHARE_PERCENT;
+            let payers = self.note_accounts(&directories);
+            let plan = self.with_state(move |planner, state| {
+                let has_room = |directory: &ServiceDirectory| {
+                    let payer = payers.get(directory);
+                    payer.is_some_and(|payer| state.bytes_charged_to(payer) < share)
+                };
+                planner.plan_page(state, directories, count, has_room)
+            });
             let plan = plan.await?.map_err(|reason| {
                 LinkFailure::rejected(format!("`{}` sends an invalid offer: {reason}", self.planner.site))
             })?;
@@ -94,6 +107,33 @@ impl SiteCopier {
             self.execute(sweep).await?;
         }
         Ok(())
+    }
+
+    /// Returns the payer of each of these directories.
+    fn note_accounts(&mut self, directories: &[OfferedDirectory]) -> BTreeMap<ServiceDirectory, String> {
+        // Directories come and go. Forgetting their accounts only loses some credit.
+        if self.accounts.len() > self.planner.max_instances {
+            self.accounts.clear();
+        }
+        let mut payers = BTreeMap::new();
+        for offered in directories {
+            let directory = ServiceDirectory::from_stored(&offered.namespace, &offered.path);
+            if let Some(account) = offered.account {
+                self.accounts.entry(directory.clone()).or_insert(account);
+            }
+            let payer = self.payer(&directory);
+            payers.insert(directory, payer);
+        }
+        payers
+    }
+
+    /// The name under which the copies in a directory pay for their memory, like a local account.
+    fn payer(&self, directory: &ServiceDirectory) -> String {
+        let site = &self.planner.site;
+        match self.accounts.get(directory) {
+            Some(account) => format!("site {site}, account {account}"),
+            None => format!("site {site}, namespace {}", directory.namespace),
+        }
     }
 
     async fn with_state<T: Send + 'static>(
@@ -114,7 +154,9 @@ impl SiteCopier {
             let application = location(&description.directory);
             match self.describe_application(Arc::new(description)).await? {
                 Ok(()) => {}
-                Err(CatalogError::Unavailable(error)) if !is_full(&error) => return Err(LinkFailure::local(error)),
+                Err(CatalogError::Unavailable(error)) if !error.is_out_of_space() => {
+                    return Err(LinkFailure::local(error));
+                }
                 Err(error) => {
                     let reason = format!("the mapping and the metadata of {application} are not copied: {error}");
                     self.shortfall.add(SkippedCopies::new(0, reason));
@@ -125,7 +167,7 @@ impl SiteCopier {
         member.wait_for_capacity().await;
         let propose = |planned: &PlannedWrite| {
             let action = CommandAction::WriteSiteCopies(Box::new(planned.write.clone()));
-            member.propose(Command::of_server(action))
+            member.propose(Command::of_server_for(&self.payer(&planned.write.directory), action))
         };
         let proposals: Vec<_> = plan.writes.iter().map(propose).collect();
         let outcomes = join_all(proposals).await;
@@ -164,7 +206,7 @@ impl SiteCopier {
                     .add(SkippedCopies::new(count, not_copied(&rejection.to_string())));
             }
             Ok(Err(rejection)) => return Err(LinkFailure::local(rejection)),
-            Err(error) if is_full(&error) => {
+            Err(error) if error.is_out_of_space() => {
                 self.shortfall
                     .add(SkippedCopies::over_limit(count, not_copied(&error.to_string())));
             }
@@ -208,15 +250,13 @@ impl SiteCopier {
                 return Ok(Ok(()));
             }
             let note = AuditNote::new(AuditEvent::MetadataCopied { path: path.to_string() }, Some(&reason));
-            match self.operations.catalog.commit(Author::Server, note, plan.writes).await {
+            let payer = self.payer(&description.directory);
+            let author = Author::ServerFor(&payer);
+            match self.operations.catalog.commit(author, note, plan.writes).await {
                 Err(CatalogError::Replaced(_)) => {}
                 committed => return Ok(committed.map(drop)),
             }
         }
         Ok(Err(CatalogError::Contested(path.to_string())))
     }
-}
-
-fn is_full(error: &MemberError) -> bool {
-    matches!(error, MemberError::StateFull { .. } | MemberError::QuotaExceeded { .. })
 }

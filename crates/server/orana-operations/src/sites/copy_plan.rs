@@ -1,5 +1,5 @@
-//! Decides which commands make the copies of a link equal to a page of the other site. A copy that is right already
-//! causes none.
+//! Decides which commands make the copies of a link match a page from the other site. A copy that is already up to date
+//! needs no command.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
@@ -24,7 +24,7 @@ pub(super) struct CopyPlanner {
     pub(super) hasher: RandomState,
 }
 
-/// Stands for a set of copies.
+/// A summary of a set of copies, which is cheap to compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct CopyTally {
     pub(super) count: usize,
@@ -130,16 +130,16 @@ impl CopyPlanner {
         tally
     }
 
-    /// Plans a page for a link that has `count` copies. Without `has_room`, the state takes no further ones.
+    /// Plans a page for a link that has `count` copies. Without `has_room`, a directory takes no further ones.
     ///
     /// # Errors
-    /// Why the whole page is nonsense.
+    /// If the page as a whole is invalid.
     pub(super) fn plan_page(
         &self,
         state: &State,
         directories: Vec<OfferedDirectory>,
         mut count: usize,
-        has_room: bool,
+        has_room: impl Fn(&ServiceDirectory) -> bool,
     ) -> Result<CopyPlan, String> {
         let mut plan = CopyPlan::default();
         let mut planned = HashSet::new();
@@ -158,6 +158,7 @@ impl CopyPlanner {
                     change.present = Some(self.tally_of(&copy.name, copy.kind, copy.record));
                 }
             }
+            let has_room = has_room(&directory);
             self.apply_limits(&mut changes, &mut count, has_room, &mut plan.shortfall);
             let mut wanted = changes.values().filter_map(|change| change.wanted.as_ref());
             if has_room && wanted.any(|copy| copy.kind == InstanceKind::DubboApplication) {
@@ -242,8 +243,8 @@ impl CopyPlanner {
                 continue;
             }
             let reason = if !has_room {
-                "the state of this site is nearly full, so additional instances are not copied; raise \
-                 `max-state-bytes`, or limit the link"
+                "the state of this site is nearly full, so further instances of the accounts that fill it are not \
+                 copied; raise `max-state-bytes`, or limit the link"
                     .to_owned()
             } else if *count >= self.max_instances {
                 format!(

@@ -152,7 +152,7 @@ impl SiteFollower {
     async fn follow_page(&mut self) -> Result<(), LinkFailure> {
         self.review_pass().await?;
         let cursor = self.pass.as_ref().map(|pass| pass.cursor.clone());
-        // After a failure, the operator shall see at once that the link is back.
+        // After a failure, the operator should see immediately that the link has recovered.
         let is_current = self.progress.borrow().status.copies_end_at.is_none();
         let wait = if is_current {
             MAX_WAIT.min(self.link.keep / 4)
@@ -180,7 +180,7 @@ impl SiteFollower {
         };
         let directories = std::mem::take(&mut page.directories);
         pass.copier.copy(directories, page.has_more).await?;
-        // Only now, because nonsense must not keep old copies alive.
+        // Renew only after validation, because invalid responses must not keep old copies alive.
         let lease = self.operations.renew_link_lease(&self.link).await;
         if lease.map_err(LinkFailure::local)? != pass.copier.lease() {
             // The copies have expired in the meantime.

@@ -107,9 +107,9 @@ pub(crate) fn is_copied(link: &SiteLink, directory: &ServiceDirectory) -> bool {
     filter.is_ok_and(|filter| filter.permit_reading(&directory.namespace, &directory.path))
 }
 
-/// Settings and errors can name services outside of the patterns of a caller.
+/// Settings and errors can name services outside a caller's scopes.
 fn hide_details(link: &mut SiteLink, caller: &Caller) {
-    if caller.is_guest() || !caller.reads_everywhere() {
+    if !caller.sees_everything() {
         link.urls.clear();
         link.namespaces.clear();
         link.services.clear();

@@ -1,4 +1,4 @@
-//! Answers the followers of this site from [`OfferLog`]. Any member with quorum can.
+//! Serves the followers of this site from [`OfferLog`]. Any member with quorum can do so.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 const PAGE_BYTES: usize = 1 << 20;
 /// A larger document, or list of interfaces, is left out, so that each page stays within the limit of followers.
 const MAX_DESCRIPTION_BYTES: usize = 2 << 20;
-/// After a change that the follower does not see, its request rests this many times as long as the look took.
+/// After a change that the follower does not see, its request sleeps this many times as long as the check took.
 const REST_FACTOR: u32 = 4;
 /// The log is dropped when no follower has read it for this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -71,7 +71,7 @@ fn describe_entry(entry: &OfferedEntry) -> OfferedInstance {
         dubbo_application: entry.kind() == InstanceKind::DubboApplication,
         host: record.host,
         port: record.port,
-        // JSON has no other numbers.
+        // JSON cannot represent infinity or NaN.
         weight: if record.weight.is_finite() { record.weight } else { 0.0 },
         metadata: record.metadata,
         tls_port: record.tls_port,
@@ -107,6 +107,8 @@ impl<'a> PageBuilder<'a> {
             return;
         }
         self.bytes += instance_bytes;
+        let account = change.entry.lease().and_then(|lease| self.state.lease_account(lease));
+        offered.account = offered.account.or(account);
         if instance.dubbo_application && offered.interfaces.is_empty() {
             let interfaces = self.log.interfaces(directory);
             let bytes = json_bytes(&interfaces);

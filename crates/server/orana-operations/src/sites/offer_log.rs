@@ -1,8 +1,8 @@
-//! The offer of this member as a log in memory: the latest change of each instance, and the recent removals. All
-//! followers read the same log, each from its own cursor.
+//! An in-memory log of what this member offers to other sites: the latest change to each instance, and the recent
+//! removals. All followers read the same log, each from its own cursor.
 //!
-//! A cursor is valid only in the log that has made it. So a follower starts again after a restart, a restore or a
-//! change of member, and cannot miss a removal.
+//! A cursor is valid only in the log that issued it. So a follower starts over after a restart, a restore or a change
+//! of member, and cannot miss a removal.
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fmt;
@@ -31,7 +31,7 @@ pub(super) struct OfferLog {
     directories: HashMap<ServiceDirectory, DirectoryRecord>,
     /// The interfaces that are mapped to each application, by its namespace and name.
     mappings: HashMap<(String, String), Vec<String>>,
-    /// Stands for the listings from which `mappings` was made.
+    /// A hash of the listings from which `mappings` was made.
     mapping_sources: u64,
 }
 
@@ -59,7 +59,7 @@ struct DirectoryRecord {
 /// How far a follower has read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OfferCursor {
-    /// Stands for the log, and for the part of it that the follower sees.
+    /// A hash that identifies the log and the part of it that the follower sees.
     view: u64,
     /// The end of the log when the follower began. It needs no earlier removal.
     began: u64,
@@ -260,7 +260,9 @@ mod tests {
 
     fn listings(hosts: &[&str]) -> Vec<Arc<Listing>> {
         let urls: Vec<String> = hosts.iter().map(|host| format!("dubbo://{host}:1/a.B")).collect();
-        let state = snapshot_of(&urls.iter().map(String::as_str).collect::<Vec<_>>()).state;
+        let state = snapshot_of(&urls.iter().map(String::as_str).collect::<Vec<_>>())
+            .state()
+            .clone();
         let directory = ServiceDirectory::public("/dubbo/a.B/providers");
         vec![Arc::new(Listing::read(&state, &directory, None))]
     }

@@ -76,7 +76,11 @@ pub(super) fn check_link(own_site: Option<&str>, request: &AddSite) -> Operation
         }
     }
     link_filter(&request.namespaces, &request.services)?;
-    let key = request.token.as_deref().map(site_key_of_token).transpose();
+    let key = request
+        .token
+        .as_ref()
+        .map(|token| site_key_of_token(token.expose()))
+        .transpose();
     Ok(LinkRecord {
         name: request.name.clone(),
         urls,
@@ -134,7 +138,7 @@ mod tests {
         let request = AddSite {
             name: "west".to_owned(),
             urls: vec!["https://west:7710".to_owned()],
-            token: Some("orana_east_0123456789abcdef".to_owned()),
+            token: Some("orana_east_0123456789abcdef".into()),
             ..AddSite::default()
         };
         let stored = check_link(Some("east"), &request).unwrap().save().data.unwrap();

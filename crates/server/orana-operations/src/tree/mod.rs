@@ -159,10 +159,9 @@ impl<'s> OpenNode<'s> {
     }
 
     /// The id of the service that the node lists, or those of service and instance that it stands for.
-    fn service(&self, snapshot: &Snapshot, data: &[u8], caller: &Caller) -> Option<(String, Option<String>)> {
-        let in_tree = snapshot.services.iter();
-        let mut in_tree =
-            in_tree.filter(|service| service.id.directory().namespace.is_public() && service.is_visible(caller));
+    fn service(&self, snapshot: &Snapshot, data: &[u8]) -> Option<(String, Option<String>)> {
+        let in_tree = snapshot.services();
+        let mut in_tree = in_tree.filter(|service| service.id.directory().namespace.is_public());
         let (directory, name) = path::split(&self.path)?;
         let is_registration = self.node.registration().is_some()
             || is_instance_node(directory, name, data, lease_of(self.node).is_some());
@@ -182,9 +181,9 @@ impl<'s> OpenNode<'s> {
     }
 
     fn describe(&self, shown_path: String, table: ClientTable, snapshot: &Snapshot, caller: &Caller) -> Node {
-        let stored_data = self.data(&snapshot.state);
+        let stored_data = self.data(snapshot.state());
         let config = permissions::config_at(&self.path);
-        let is_protected = config.as_ref().is_some_and(|id| id.is_protected(&snapshot.state));
+        let is_protected = config.as_ref().is_some_and(|id| id.is_protected(snapshot.state()));
         let may_read = permissions::is_granted(caller, &self.path) && (!is_protected || caller.overrides_acls());
         let (data, encoding) = if may_read {
             permissions::shown_data(&stored_data, sees_node_secrets(caller, &self.path))
@@ -192,7 +191,7 @@ impl<'s> OpenNode<'s> {
             (String::new(), NodeEncoding::Redacted)
         };
         let owner = lease_of(self.node).and_then(|lease| table.clients.iter().find(|client| client.holds(lease)));
-        let (service, instance) = self.service(snapshot, &stored_data, caller).unzip();
+        let (service, instance) = self.service(snapshot, &stored_data).unzip();
         Node {
             revision: snapshot.revision,
             path: shown_path,
@@ -264,8 +263,8 @@ impl Operations {
         });
         let stored = stored.await?;
         let scope = ClientScope::Nodes(vec![stored.as_str().into(), path::parent(&stored).into()]);
-        self.with_clients(caller, scope, None, move |table, snapshot, caller| {
-            let node = open_node(&snapshot.state, &shown, caller)?;
+        self.with_clients(caller, scope, move |table, snapshot, caller| {
+            let node = open_node(snapshot.state(), &shown, caller)?;
             Ok(node.describe(shown, table, snapshot, caller))
         })
         .await

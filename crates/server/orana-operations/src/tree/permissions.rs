@@ -21,8 +21,8 @@ pub(super) fn is_visible(caller: &Caller, path: &str) -> bool {
     is_granted(caller, path) || path == "/" || caller.passes_through(path)
 }
 
-/// Whether its ACL lets the caller read a node. As on all other routes, only an administrator has more
-/// rights than a ZooKeeper client without a password.
+/// Whether its ACL lets the caller read a node. As on all other routes, only an administrator has more permissions than
+/// a ZooKeeper client without a password.
 pub(super) fn is_readable(caller: &Caller, node: NodeRef<'_>) -> bool {
     caller.overrides_acls() || node.permits(Permission::Read, &[])
 }

@@ -117,7 +117,7 @@ impl ClientListener {
             let Some(slot) = self.port.admit(&socket, peer) else {
                 continue;
             };
-            // On the heap, because the handshake would enlarge the state of each open connection.
+            // Boxed, because the handshake would otherwise enlarge the state of every open connection.
             let opening = Box::pin(self.port.clone().open(socket, slot, stopping.clone()));
             let serve = serve.clone();
             connections.spawn(async move {
@@ -132,7 +132,7 @@ impl ClientListener {
 
 impl ListeningPort {
     fn admit(&self, socket: &TcpStream, peer: SocketAddr) -> Option<ConnectionSlot> {
-        // Both fail only if the client has gone.
+        // Both calls fail only if the client has disconnected.
         socket.set_nodelay(true).ok()?;
         let route = ClientRoute {
             client: peer,
@@ -155,7 +155,7 @@ impl ListeningPort {
         if route.proxy.is_some()
             && let Some(header) = supervise(&slot.0, &stopping, self.read_proxy_header(&mut socket)).await?
         {
-            // The place was that of the proxy. The client must fit into its own limit.
+            // The connection was counted against the proxy's limit. Now it must fit within the client's own limit.
             drop(slot);
             slot = self.admission.admit(self.kind, route.follow(header), Instant::now())?;
         }
@@ -166,7 +166,7 @@ impl ListeningPort {
         Some((connection, slot))
     }
 
-    /// Returns false if the client is one that may stay silent, and does.
+    /// Waits for the first byte. Returns false if an idle `dubbo://` client sends none within [`IDLE_TIMEOUT`].
     async fn wait_for_input(&self, socket: &TcpStream) -> Result<bool, OpeningError> {
         let mut first = [0];
         let peeked = socket.peek(&mut first);
@@ -215,7 +215,7 @@ impl ListeningPort {
                 0 => return Err(OpeningError::Ended),
                 length => &first[..length],
             };
-            // Only here the protocol decides more than a line in the log.
+            // Only in this case does the detected protocol affect more than a log message.
             let may_be_http2 = self.kind == PortKind::Nacos && b"PRI".starts_with(received);
             if !may_be_http2 {
                 return Ok(DetectedProtocol::of(received));
@@ -251,7 +251,7 @@ impl ListeningPort {
         {
             self.wait_for_turn().await?;
         }
-        // The first one wins, so clients that know both get HTTP/1.1. Those of gRPC know only HTTP/2.
+        // The first entry wins, so clients that support both get HTTP/1.1. gRPC clients support only HTTP/2.
         let protocols: &[&[u8]] = match self.kind {
             PortKind::Nacos => &[b"http/1.1", b"http/1.0", b"h2"],
             PortKind::NacosGrpc => &[b"h2"],
@@ -263,9 +263,10 @@ impl ListeningPort {
                 Ok(stream) => stream,
                 Err(mut error) => {
                     if let (HandshakeError::PlainText(socket), true) = (&mut error, self.kind.speaks_http1()) {
-                        // Short enough for the buffer of the socket, so this does not wait.
+                        // The response fits into the socket buffer, so this does not block.
                         let _ = socket.write_all(TLS_REQUIRED).await;
-                        // If the request is left unread, the system resets the connection, and the answer can be lost.
+                        // If the request is left unread, the kernel resets the connection, and the response can be
+                        // lost.
                         let _ = socket.try_read(&mut [0; 4096]);
                     }
                     return Err(OpeningError::Rejected(error.to_string()));
@@ -283,7 +284,7 @@ impl ListeningPort {
     }
 }
 
-/// Runs a step of the opening, unless the connection must close or the server stops.
+/// Runs one step of the connection setup, unless the connection must close or the server stops.
 async fn supervise<T>(
     client: &AdmittedClient,
     stopping: &watch::Receiver<bool>,

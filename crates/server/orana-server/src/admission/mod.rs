@@ -2,7 +2,7 @@
 //! It knows no request of any protocol.
 //!
 //! ```text
-//!  listener ─▶ a place in the ledger ─▶ header of a proxy ─▶ first bytes ─▶ TLS ─▶ front-end
+//!  listener ─▶ a place in the ledger ─▶ header of a proxy ─▶ first bytes ─▶ TLS ─▶ protocol adapter
 //!                                                                                     │ AdmittedClient
 //!                                           login · RequestPermit · ByteClaim ◀───────╯
 //! ```
@@ -25,12 +25,12 @@ mod tests;
 mod unauthenticated_sessions;
 
 use std::fmt::Display;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use orana_core::LogThrottle;
+use orana_core::ClientThrottle;
 use orana_member::panic_policy::Mutex;
 
 use self::byte_budget::ByteBudget;
@@ -51,8 +51,6 @@ use crate::scheduler::Scheduler;
 
 /// Interval at which the connections without a login are checked.
 const SWEEP_INTERVAL: Duration = Duration::from_millis(250);
-/// Minimum time between two log lines about one address.
-const LOG_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A port for clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,7 +77,7 @@ pub(crate) struct Admission {
     /// Responses that clients have not read. The ZooKeeper protocol adapter counts its own.
     unsent: ByteBudget,
     counters: [PortCounters; PortKind::ALL.len()],
-    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    log_throttle: Mutex<ClientThrottle>,
     next_id: AtomicU64,
 }
 
@@ -157,7 +155,7 @@ impl Admission {
             received: ByteBudget::of_requests(config),
             unsent: ByteBudget::of_responses(config),
             counters: Default::default(),
-            log_throttle: Mutex::new(LogThrottle::new(LOG_INTERVAL)),
+            log_throttle: Mutex::new(ClientThrottle::for_log()),
             next_id: AtomicU64::new(0),
         })
     }
@@ -205,8 +203,7 @@ impl Admission {
     }
 
     fn warn(&self, port: PortKind, peer: SocketAddr, what: impl Display) {
-        let address = AddressGroup::of(peer.ip()).address();
-        let admitted = self.log_throttle.lock().admit(address, Instant::now());
+        let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
         if let Some(withheld) = admitted {
             tracing::warn!(%peer, port = port.setting(), withheld, "{what}");
         }

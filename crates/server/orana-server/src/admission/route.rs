@@ -2,7 +2,7 @@
 //! any proxy has said something always counts: such a client is not local.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 
 use axum::http::{HeaderMap, HeaderName, header};
 use ipnet::IpNet;
@@ -58,14 +58,7 @@ impl ClientRoute {
 
 impl AddressGroup {
     pub(super) fn of(address: IpAddr) -> AddressGroup {
-        AddressGroup(match address.to_canonical() {
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address => address,
-        })
-    }
-
-    pub(super) fn address(self) -> IpAddr {
-        self.0
+        AddressGroup(orana_core::client_network(address))
     }
 
     /// Lowers its count, and removes the entry at zero.

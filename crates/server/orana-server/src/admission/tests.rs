@@ -130,18 +130,20 @@ fn a_shared_response_counts_once_until_its_last_reader_has_it() {
 #[test]
 fn abandoned_sessions_count_until_they_expire() {
     let admission = admission(|_| {});
-    let timeout = Duration::from_secs(40);
-    let open = |host, is_new| connect(&admission, host).unwrap().0.admit_session(is_new, timeout);
+    let timeout = Duration::from_secs(4);
+    let open = |host, owns_nodes| connect(&admission, host).unwrap().0.admit_session(owns_nodes, timeout);
     for _ in 0..2 * unauthenticated_sessions::MAX_PER_ADDRESS {
         let user = connect(&admission, 1).unwrap();
-        let _session = user.0.admit_session(true, timeout).unwrap();
+        let _session = user.0.admit_session(false, timeout).unwrap();
         user.0.note_login();
     }
     for _ in 0..unauthenticated_sessions::MAX_PER_ADDRESS {
-        open(1, true).unwrap();
+        open(1, false).unwrap();
     }
-    assert!(matches!(open(1, true), Err(LimitReached::UnauthenticatedSessions(_))));
-    assert!(open(1, false).is_ok() && open(2, true).is_ok());
+    assert!(matches!(open(1, false), Err(LimitReached::UnauthenticatedSessions(_))));
+    assert!(open(1, true).is_ok() && open(2, false).is_ok());
     admission.sweep(Instant::now() + timeout);
-    assert!(open(1, true).is_ok());
+    assert!(open(1, false).is_err(), "a short timeout allows no more writes");
+    admission.sweep(Instant::now() + Duration::from_secs(40));
+    assert!(open(1, false).is_ok());
 }

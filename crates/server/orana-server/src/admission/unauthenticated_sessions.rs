@@ -13,6 +13,8 @@ use super::{AddressGroup, AdmittedClient};
 pub(super) const MAX_PER_ADDRESS: usize = 1000;
 /// Beyond this total, each address gets one session at a time, and beyond twice as many none.
 const CROWDED_TOTAL: usize = 20_000;
+/// An abandoned session counts at least this long. It costs writes to the log, and its client chooses the timeout.
+const MIN_COUNTED_TIME: Duration = Duration::from_secs(40);
 
 /// The sessions without a login.
 #[derive(Default)]
@@ -31,21 +33,21 @@ pub(crate) struct UnauthenticatedSession {
 }
 
 impl AdmittedClient {
-    /// Admits a session of a client that has no role yet. A client is never kept from its existing session, but
-    /// that counts, too, if there is room.
+    /// Admits a session of a client that has no role yet. Resuming a session counts too, because it is a write in a
+    /// cluster. If there is no room, only a session that `owns_nodes` is admitted, so that it does not lose them.
     pub(crate) fn admit_session(
         self: &Arc<Self>,
-        is_new: bool,
+        owns_nodes: bool,
         timeout: Duration,
     ) -> Result<Option<UnauthenticatedSession>, LimitReached> {
         let inserted = self.admission.sessions.lock().insert(self.group());
         match inserted {
             Ok(()) => Ok(Some(UnauthenticatedSession {
                 client: self.clone(),
-                timeout,
+                timeout: timeout.max(MIN_COUNTED_TIME),
             })),
-            Err(limit) if is_new => Err(limit),
-            Err(_) => Ok(None),
+            Err(_) if owns_nodes => Ok(None),
+            Err(limit) => Err(limit),
         }
     }
 }

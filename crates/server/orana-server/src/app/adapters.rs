@@ -304,7 +304,7 @@ fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> Operatio
         dubbo_apply_time: config.drain_apply_dubbo,
         plain_apply_time: config.drain_apply_other,
         monitor: config.monitor,
-        journal_bytes: config.journal_bytes,
+        event_log_bytes: config.event_log_bytes,
         prometheus: config.prometheus.clone(),
     }
 }

@@ -33,7 +33,7 @@ pub(super) async fn create(member: &MemberHandle, operations: &Operations, file:
             if password.contains(['\r', '\n']) || password.starts_with(BYTE_ORDER_MARK) {
                 return Err(failed("expected one line, without a byte order mark".to_owned()));
             }
-            match operations.create_first_administrator(NAME, password).await {
+            match operations.create_first_administrator(NAME, password.into()).await {
                 Ok(()) => return Ok(()),
                 Err(error) if error.code() == ProblemCode::Unavailable => {
                     tracing::debug!(%error, "cannot create the first administrator yet");

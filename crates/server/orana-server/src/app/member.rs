@@ -35,8 +35,8 @@ impl MemberRuntime {
         if orana_member::simulation::is_active() {
             return MemberHandle::start_member(config, cluster, progress).await;
         }
-        // A second worker would move the entries and the tree between the caches of two processors. During a
-        // long command, the member passes the other tasks to a new thread.
+        // A second worker would move the entries and the tree between the caches of two CPUs. During a long command,
+        // the member moves the other tasks to a new thread.
         let mut builder = tokio::runtime::Builder::new_multi_thread();
         let runtime = builder
             .worker_threads(1)
@@ -112,7 +112,6 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
         mass_expiry: MassExpiryConfig {
             min_clients: config.mass_expiry_clients,
             min_remaining_percent: config.min_remaining_percent,
-            interval: config.mass_expiry_interval,
             hold: config.mass_expiry_hold,
             describe_client,
         },

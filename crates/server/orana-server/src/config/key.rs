@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
+use orana_core::Secret;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
@@ -34,6 +35,8 @@ pub(super) enum SettingField {
     Networks(Field<Vec<ipnet::IpNet>>),
     PathPrefix(Field<String>),
     ContextPath(Field<String>),
+    /// Any text, with its placeholder in `--help`. It is validated together with related settings.
+    Text(Field<String>, &'static str),
     Directory(Field<PathBuf>),
     Flag(Field<bool>),
     Switch(Field<bool>),
@@ -47,7 +50,7 @@ pub(super) enum SettingField {
     HostNames(Field<Vec<String>>),
     Protocols(Field<Option<Vec<orana_access::ProtocolKind>>>),
     LoginProtocols(Field<Vec<orana_access::ProtocolKind>>),
-    HttpUrl(Field<Option<String>>),
+    HttpUrl(Field<Option<Secret>>),
     SiteName(Field<Option<String>>),
     PeerAddresses(Field<Vec<String>>),
     PeerAddress(Field<Option<String>>),
@@ -58,9 +61,8 @@ pub(super) enum SettingField {
     TlsMode(Field<TlsMode>),
     ClientAuthentication(Field<ClientAuthentication>),
     FourLetterWords(Field<FourLetterWords>),
-    /// A secret, which is never printed.
     Quotas(Field<orana_member::NamespaceQuotas>),
-    SuperDigest(Field<Option<String>>),
+    SuperDigest(Field<Option<Secret>>),
 }
 
 impl SettingKey {
@@ -92,6 +94,7 @@ impl SettingKey {
             SettingField::Networks(_) => "CIDR,…",
             SettingField::PathPrefix(_) | SettingField::ContextPath(_) => "PATH",
             SettingField::Directory(_) | SettingField::OptionalDirectory(_) => "DIR",
+            SettingField::Text(_, placeholder) => placeholder,
             SettingField::OptionalFile(_) => "FILE",
             SettingField::OptionalPath(_) => "PATH",
             SettingField::Recipients(_) => "KEY,…",
@@ -123,6 +126,7 @@ impl SettingKey {
             SettingField::Networks(field) => *field(config) = parse_networks(text)?,
             SettingField::PathPrefix(field) => *field(config) = parse_prefix(text)?,
             SettingField::ContextPath(field) => *field(config) = parse_context_path(text)?,
+            SettingField::Text(field, _) => *field(config) = text.to_owned(),
             SettingField::Directory(_) if text.is_empty() => return Err("a directory".to_owned()),
             SettingField::Directory(field) => *field(config) = text.into(),
             SettingField::Flag(field) => *field(config) = text.parse().map_err(|_| "`true` or `false`")?,
@@ -142,7 +146,8 @@ impl SettingKey {
             SettingField::SiteName(_) if !text.is_empty() && !is_site_name(text) => {
                 return Err(format!("a name such as `east`: {SITE_NAME_RULE}"));
             }
-            SettingField::HttpUrl(field) | SettingField::SiteName(field) => {
+            SettingField::HttpUrl(field) => *field(config) = (!text.is_empty()).then(|| text.into()),
+            SettingField::SiteName(field) => {
                 *field(config) = Some(text.to_owned()).filter(|text| !text.is_empty());
             }
             SettingField::HostNames(field) => *field(config) = parse_host_names(text)?,
@@ -164,13 +169,14 @@ impl SettingKey {
         Ok(())
     }
 
-    /// Formats the field so that `parse` accepts the text again.
+    /// Formats the field so that `parse` accepts the text again. The text includes secrets, which `print.rs` leaves out.
     pub(super) fn format(&self, config: &mut ServerConfig) -> String {
         match &self.field {
             SettingField::Address(field) => field(config).map_or("off".to_owned(), |address| address.to_string()),
             SettingField::GrpcAddress(field) => field(config).to_string(),
             SettingField::Networks(field) => Vec::from_iter(field(config).iter().map(ToString::to_string)).join(","),
             SettingField::PathPrefix(field) | SettingField::ContextPath(field) => field(config).clone(),
+            SettingField::Text(field, _) => field(config).clone(),
             SettingField::Directory(field) => field(config).display().to_string(),
             SettingField::Flag(field) => field(config).to_string(),
             SettingField::Duration(field, _) => format_duration(*field(config)),
@@ -196,7 +202,7 @@ impl SettingKey {
                     .collect::<Vec<_>>()
                     .join(","),
             },
-            SettingField::PeerAddress(field) | SettingField::HttpUrl(field) | SettingField::SiteName(field) => {
+            SettingField::PeerAddress(field) | SettingField::SiteName(field) => {
                 field(config).clone().unwrap_or_default()
             }
             SettingField::OptionalDirectory(field)
@@ -207,7 +213,9 @@ impl SettingKey {
             SettingField::TlsMode(field) => format_word(field(config), TLS_MODES),
             SettingField::ClientAuthentication(field) => format_word(field(config), CLIENT_AUTHENTICATIONS),
             SettingField::FourLetterWords(field) => format_words(field(config)),
-            SettingField::SuperDigest(field) => field(config).clone().unwrap_or_default(),
+            SettingField::HttpUrl(field) | SettingField::SuperDigest(field) => {
+                field(config).as_ref().map_or("", Secret::expose).to_owned()
+            }
         }
     }
 }
@@ -219,6 +227,8 @@ pub(super) fn variable(name: &str) -> String {
 
 const ANY_DURATION: RangeInclusive<Duration> = Duration::ZERO..=Duration::MAX;
 const POSITIVE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::MAX;
+/// No session lasts longer than seven days.
+const SSO_SESSION_LIFETIME: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_hours(7 * 24);
 const PUSH_DELAY: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_secs(60);
 
 /// An application that pauses briefly must not lose its registrations.
@@ -403,6 +413,86 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::OptionalFile(|c| &mut c.first_administrator_password_file),
     },
     SettingKey {
+        name: "oidc-issuer",
+        doc: "Issuer URL of the OpenID Connect provider for single sign-on, exactly as the provider spells it",
+        field: SettingField::Text(|c| &mut c.sso.oidc.issuer, "URL"),
+    },
+    SettingKey {
+        name: "oidc-client-id",
+        doc: "Client ID of Orana at the OIDC provider",
+        field: SettingField::Text(|c| &mut c.sso.oidc.client_id, "ID"),
+    },
+    SettingKey {
+        name: "oidc-client-secret-file",
+        doc: "File with the OIDC client secret; a public client has none",
+        field: SettingField::OptionalFile(|c| &mut c.sso.oidc.client_secret_file),
+    },
+    SettingKey {
+        name: "oidc-redirect-url",
+        doc: "URL at which browsers reach the console, followed by /login/oidc/callback",
+        field: SettingField::Text(|c| &mut c.sso.oidc.redirect_url, "URL"),
+    },
+    SettingKey {
+        name: "oidc-scopes",
+        doc: "Scopes to request from the OIDC provider",
+        field: SettingField::Text(|c| &mut c.sso.oidc.scopes, "WORDS"),
+    },
+    SettingKey {
+        name: "oidc-groups-claim",
+        doc: "Claim that lists the groups of a person. Dots select a nested claim, as in realm_access.roles",
+        field: SettingField::Text(|c| &mut c.sso.oidc.groups_claim, "CLAIM"),
+    },
+    SettingKey {
+        name: "oidc-ca",
+        doc: "CA certificates of the OIDC provider, instead of those of the system",
+        field: SettingField::OptionalFile(|c| &mut c.sso.oidc.ca),
+    },
+    SettingKey {
+        name: "ldap-url",
+        doc: "LDAP directory for single sign-on: ldaps://HOST, or ldap://HOST for StartTLS",
+        field: SettingField::Text(|c| &mut c.sso.ldap.url, "URL"),
+    },
+    SettingKey {
+        name: "ldap-bind-dn",
+        doc: "Service account that searches the LDAP directory; without one, searches are anonymous",
+        field: SettingField::Text(|c| &mut c.sso.ldap.bind_dn, "DN"),
+    },
+    SettingKey {
+        name: "ldap-bind-password-file",
+        doc: "File with the password of the LDAP service account",
+        field: SettingField::OptionalFile(|c| &mut c.sso.ldap.bind_password_file),
+    },
+    SettingKey {
+        name: "ldap-user-base",
+        doc: "LDAP subtree that contains the people",
+        field: SettingField::Text(|c| &mut c.sso.ldap.user_base, "DN"),
+    },
+    SettingKey {
+        name: "ldap-user-filter",
+        doc: "LDAP filter that finds a person by the name they type; (sAMAccountName={name}) for Active Directory",
+        field: SettingField::Text(|c| &mut c.sso.ldap.user_filter, "FILTER"),
+    },
+    SettingKey {
+        name: "ldap-group-base",
+        doc: "LDAP subtree that contains the groups, if it differs from ldap-user-base",
+        field: SettingField::Text(|c| &mut c.sso.ldap.group_base, "DN"),
+    },
+    SettingKey {
+        name: "ldap-group-filter",
+        doc: "LDAP filter that finds the groups of a person, such as (member={dn}); without one, memberOf is read",
+        field: SettingField::Text(|c| &mut c.sso.ldap.group_filter, "FILTER"),
+    },
+    SettingKey {
+        name: "ldap-ca",
+        doc: "CA certificates of the LDAP directory, instead of those of the system",
+        field: SettingField::OptionalFile(|c| &mut c.sso.ldap.ca),
+    },
+    SettingKey {
+        name: "sso-session-lifetime",
+        doc: "Time after an OIDC or LDAP login at which its session and personal tokens expire",
+        field: SettingField::Duration(|c| &mut c.sso.session_lifetime, SSO_SESSION_LIFETIME),
+    },
+    SettingKey {
         name: "health-check-networks",
         doc: "Networks that the health checks of remote clients may reach; if empty, all but loopback and link-local",
         field: SettingField::Networks(|c| &mut c.health_check_networks),
@@ -434,14 +524,9 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Duration(|c| &mut c.drain_apply_other, Duration::ZERO..=Duration::from_secs(3600)),
     },
     SettingKey {
-        name: "journal-bytes",
+        name: "event-log-bytes",
         doc: "Disk space for the instance event log, about 90 bytes for each entry",
-        field: SettingField::Size(|c| &mut c.journal_bytes, 0..=1 << 30),
-    },
-    SettingKey {
-        name: "list-cache-bytes",
-        doc: "Memory for encoded lists of instances; a list that does not fit is encoded for each request",
-        field: SettingField::Size(|c| &mut c.list_cache_bytes, 0..=1 << 30),
+        field: SettingField::Size(|c| &mut c.event_log_bytes, 0..=1 << 30),
     },
     SettingKey {
         name: "empty-service-timeout",
@@ -473,12 +558,6 @@ pub const KEYS: &[SettingKey] = &[
         doc: "Self-preservation threshold: suspect instances are removed only while this percentage of the service's \
               instances remains",
         field: SettingField::Count(|c| &mut c.min_remaining_percent, 0),
-    },
-    SettingKey {
-        name: "mass-expiry-interval",
-        doc: "Window in which missed heartbeats count toward self-preservation; 0 means the clients' heartbeat \
-              interval",
-        field: SettingField::Duration(|c| &mut c.mass_expiry_interval, ANY_DURATION),
     },
     SettingKey {
         name: "mass-expiry-hold",
@@ -565,11 +644,6 @@ pub const KEYS: &[SettingKey] = &[
         name: "max-unread-bytes",
         doc: "Maximum bytes queued for all clients; if more are queued, the connection with the most is closed",
         field: SettingField::Size(|c| &mut c.max_unread_bytes, 4096..=usize::MAX),
-    },
-    SettingKey {
-        name: "max-watches-per-connection",
-        doc: "Maximum number of watches per connection; requests for more are rejected",
-        field: SettingField::Count(|c| &mut c.max_watches_per_connection, 1),
     },
     SettingKey {
         name: "handshake-timeout",

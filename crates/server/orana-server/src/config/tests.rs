@@ -207,8 +207,19 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
 fn a_secret_appears_neither_in_output_nor_in_errors() {
     assert!(!rejection(&flag("super-digest", "verysecret")).contains("verysecret"));
     let loaded = ServerConfig::load(&flag("super-digest", "super:verysecret=")).expect("valid");
-    assert_eq!(loaded.config.super_digest.as_deref(), Some("super:verysecret="));
-    assert!(!loaded.to_string().contains("verysecret"));
+    assert_eq!(loaded.config.super_digest, Some("super:verysecret=".into()));
+    assert!(!format!("{loaded} {:?}", loaded.config).contains("verysecret"));
+}
+
+#[test]
+fn the_password_of_prometheus_appears_neither_in_output_nor_in_errors() {
+    assert!(!rejection(&flag("prometheus", "ftp://ann:verysecret@metrics:9090")).contains("verysecret"));
+    let loaded = ServerConfig::load(&flag("prometheus", "http://ann:verysecret@metrics:9090")).expect("valid");
+    assert!(loaded.to_string().contains("# prometheus has credentials"));
+    assert!(!format!("{loaded} {:?}", loaded.config).contains("verysecret"));
+
+    let public = ServerConfig::load(&flag("prometheus", "http://metrics:9090")).expect("valid");
+    assert!(public.to_string().contains("prometheus = \"http://metrics:9090\""));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use orana_access::ProtocolKind;
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Secret};
 use orana_member::NamespaceQuotas;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
@@ -285,10 +285,10 @@ pub(super) fn parse_host_names(text: &str) -> Result<Vec<String>, String> {
         .ok_or_else(|| "a comma-separated list of host names without ports, such as `registry.example.com`".to_owned())
 }
 
-pub(super) fn parse_super_digest(text: &str) -> Result<Option<String>, String> {
+pub(super) fn parse_super_digest(text: &str) -> Result<Option<Secret>, String> {
     match text.split_once(':') {
         _ if text.is_empty() => Ok(None),
-        Some((user, hash)) if !user.is_empty() && !hash.is_empty() && !hash.contains(':') => Ok(Some(text.to_owned())),
+        Some((user, hash)) if !user.is_empty() && !hash.is_empty() && !hash.contains(':') => Ok(Some(text.into())),
         _ => Err("`user:base64(sha1(user:password))`".to_owned()),
     }
 }

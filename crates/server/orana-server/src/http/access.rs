@@ -55,8 +55,8 @@ fn authorization(headers: &HeaderMap) -> Option<Credentials> {
         .then(|| String::from_utf8(STANDARD.decode(value.trim()).ok()?).ok())
         .flatten();
     Some(match basic.as_ref().and_then(|text| text.split_once(':')) {
-        Some((name, password)) => Credentials::Password(name.to_owned(), password.to_owned()),
-        None => Credentials::Bearer(value.trim().to_owned()),
+        Some((name, password)) => Credentials::Password(name.to_owned(), password.into()),
+        None => Credentials::Bearer(value.trim().into()),
     })
 }
 
@@ -87,8 +87,8 @@ pub(super) async fn admit(
     let mut caller = None;
     if let Some(credentials) = credentials {
         let authenticated = match credentials {
-            Credentials::Bearer(key) if key.starts_with(SITE_KEY_PREFIX) && is_of_site(method, path) => {
-                access.authenticate_site(origin, &key)
+            Credentials::Bearer(key) if key.expose().starts_with(SITE_KEY_PREFIX) && is_of_site(method, path) => {
+                access.authenticate_site(origin, key.expose())
             }
             credentials => access.authenticate(origin, credentials).await,
         };
@@ -100,7 +100,9 @@ pub(super) async fn admit(
         }
     } else if protocol == ProtocolKind::Http
         && let Some(session_token) = session_cookie(headers, origin.is_encrypted)
-        && let Ok(known) = access.authenticate(origin, Credentials::Bearer(session_token)).await
+        && let Ok(known) = access
+            .authenticate(origin, Credentials::Bearer(session_token.into()))
+            .await
     {
         if !is_read(method) && !is_from_own_page(headers) {
             let reason = "a change with a session cookie must come from a page of this server; scripts use a token";
@@ -108,7 +110,7 @@ pub(super) async fn admit(
         }
         caller = Some(known);
     }
-    // Credentials without effect must not free a certificate from the limits of its user.
+    // Ineffective credentials must not let a client certificate escape the limits of its user.
     let caller = caller.filter(|caller| caller.account().is_some());
     let caller = caller.unwrap_or_else(|| access.identify(origin, certificate));
     match required {

@@ -1,5 +1,5 @@
-//! Answers the requests of one connection. Each request passes the admission, the guard and the login, and then
-//! the routes.
+//! Serves the requests of one connection. Each request passes admission control, the request guard and authentication
+//! before it reaches a route.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ impl ConnectionHandler {
             .is_some_and(|one| (one.is_for_operators)(path));
         let mut response = match (self.client.admit_request(route), self.client.rejection()) {
             (Err(limit), _) => retry_later(StatusCode::TOO_MANY_REQUESTS, limit),
-            // A full server is not dead, and its operators need metrics and console most now.
+            // A server at its limit is still alive, and this is when operators need the metrics and the console most.
             (_, Some(limit)) if !is_of_monitor && !is_for_operators => {
                 retry_later(StatusCode::SERVICE_UNAVAILABLE, limit)
             }
@@ -76,7 +76,7 @@ impl ConnectionHandler {
         if is_browser {
             forbid_embedding(response.headers_mut());
         }
-        // A load balancer chooses a member for each connection, so a client has to open a new one to get elsewhere.
+        // A load balancer picks a member per connection, so a client needs a new connection to reach another member.
         let is_shedding = self.site.routes.get().is_some_and(|routes| routes.member.is_shedding());
         if version == Version::HTTP_11 && (is_shedding || self.client.is_near_deadline(Instant::now())) {
             let close = HeaderValue::from_static("close");
@@ -109,7 +109,7 @@ impl ConnectionHandler {
         let Some(protocol) = self.site.protocol_of(request.uri().path()) else {
             return StatusCode::NOT_FOUND.into_response();
         };
-        // Before the check of rights, so that it sees the same path as the routes.
+        // This precedes the permission check, so that the check sees the same path as the routes.
         if protocol.ignores_final_slash
             && let Some(uri) = without_final_slash(request.uri(), protocol.prefix)
         {
@@ -162,7 +162,7 @@ impl ConnectionHandler {
         if self.client.rejection().is_some() && caller.role().is_some_and(|role| role != Role::Client) {
             permit.waive_login_deadline();
         }
-        // The route rejects a caller without a role, who must not take a place in a queue.
+        // The route will reject a caller without a role, so such a caller must not occupy a slot in a queue.
         if let Some(priority) = priority.filter(|_| has_role)
             && let Err(overloaded) = self.client.scheduler().wait_for_turn(priority).await
             && (protocol.retries_shed_requests || priority == RequestPriority::OperatorQuery)
@@ -170,7 +170,7 @@ impl ConnectionHandler {
             self.client.scheduler().record_shed(priority);
             return retry_later(StatusCode::SERVICE_UNAVAILABLE, overloaded);
         }
-        // A write holds its body until it is done. A read, such as a long poll, is done with it at its end.
+        // A write holds its body until it completes. A read, such as a long poll, releases the body once it is read.
         let mut _body_claim = None;
         if !request.body().is_end_stream() {
             let claim = Arc::new(Mutex::new(buffered));

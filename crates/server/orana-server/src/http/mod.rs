@@ -70,7 +70,7 @@ pub(crate) struct HttpProtocol {
 pub(crate) enum PathAccess {
     /// All, also those with credentials that are no longer valid.
     Public,
-    /// Those with at least this role. The catalog checks the patterns, because only the handler knows the service.
+    /// Those with at least this role. The catalog checks the scopes, because only the handler knows the service.
     Role(Role),
     /// Those without wrong credentials. The route checks the role.
     CheckedByRoute,

@@ -74,9 +74,9 @@ impl NacosCredentials {
     /// The credentials to check; `None` for an anonymous request. A token takes precedence, even an invalid one.
     pub(crate) fn select(self) -> Option<Credentials> {
         if self.has_token() {
-            Some(Credentials::Bearer(self.token))
+            Some(Credentials::Bearer(self.token.into()))
         } else if self.is_complete() {
-            Some(Credentials::Password(self.username, self.password))
+            Some(Credentials::Password(self.username, self.password.into()))
         } else {
             None
         }

@@ -133,7 +133,7 @@ fn form_of_nacos(path: &str, query: Option<&str>) -> Option<ResponseFormat> {
     Some(form)
 }
 
-/// The numbers of services and instances need the rights of a viewer.
+/// The numbers of services and instances need the permissions of a viewer.
 fn asks_for_counts(query: Option<&str>) -> bool {
     let mut pairs = query.unwrap_or_default().split('&');
     let only_status = pairs.find_map(|pair| pair.strip_prefix("onlyStatus="));

@@ -1,9 +1,9 @@
-//! Protects the HTTP API from web pages. A page of any site can make the browser of a developer send requests
-//! to `localhost`. With DNS rebinding, it can even read the responses: it resolves its own host name to
-//! 127.0.0.1, so that the browser takes the server for a part of the site.
+//! Protects the HTTP API from web pages. A page on any site can make a developer's browser send requests to
+//! `localhost`. With DNS rebinding, the page can even read the responses: it resolves its own host name to 127.0.0.1,
+//! so that the browser treats the server as part of the site.
 //!
-//! Clients have no credentials, so backups and requests that change something are accepted only from
-//! processes of the same host with the user of the server, or root. This excludes proxies, which pass on
+//! Until the first administrator exists, some administrative routes also accept a caller without credentials, but only
+//! from a process on the same host that runs as the server's user or as root. This excludes proxies, which forward the
 //! requests of others.
 
 use std::net::IpAddr;
@@ -76,7 +76,7 @@ impl RequestGuard {
             server,
             is_forwarded,
         } = connection;
-        // The table of all connections takes time to read, so clients of other hosts must not cause it.
+        // Reading the table of all connections is slow, so remote clients must not be able to trigger it.
         let is_local = !is_forwarded && (client.ip().to_canonical().is_loopback() || client.ip() == server.ip());
         let rejection = match is_local.then(|| is_trusted_process(client, server)) {
             Some(Ok(true)) => return Ok(()),
@@ -90,8 +90,8 @@ impl RequestGuard {
 
     /// The check of every request.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), (StatusCode, String)> {
-        // A port that requires credentials may have any name. But browsers send the origin with each
-        // request that changes something, and then the name may be that of a page.
+        // A port that requires credentials may be reached under any host name. But browsers send the origin with every
+        // request that changes something, and then the name may belong to a web page.
         if (self.is_open && is_of_browser(headers)) || headers.contains_key(header::ORIGIN) {
             self.check_host(headers)?;
         }

@@ -135,7 +135,7 @@ impl Scheduler {
     /// Counts a request or connection that was rejected with [`Overloaded`].
     pub(crate) fn record_shed(&self, priority: RequestPriority) {
         self.shed_requests.fetch_add(1, Relaxed);
-        // An application that is turned away may reconnect, or be unable to register.
+        // An application whose request is shed may reconnect, or be unable to register.
         if priority != RequestPriority::OperatorQuery {
             self.load.note_rejected_client();
         }

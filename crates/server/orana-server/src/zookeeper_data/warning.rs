@@ -14,7 +14,7 @@ pub struct AffectedNodes {
     pub first: String,
 }
 
-/// A finding that does not stop a move.
+/// A warning that does not stop a move.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MigrationWarning {
     /// An older snapshot and the log have replaced this file.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::http::{HttpClient, encode, found};
+use super::http::{HttpClient, Response, encode, found, request};
+use super::nacos_grpc::gunzip;
 use super::registration::Registration;
 use super::route::Route;
 use super::{Registrar, Reply, Subscriber, elements, list_view, text, url_address};
@@ -13,6 +14,8 @@ use crate::cluster::Port;
 use crate::model::history::{Contact, ListView};
 use crate::model::instances::{HEARTBEAT_INTERVAL, LEASE};
 use crate::model::names::Service;
+
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
 pub(crate) struct EurekaClient {
     http: HttpClient,
@@ -31,16 +34,27 @@ impl EurekaClient {
         }
     }
 
+    /// Like the Java client, it asks for gzip. The simulated network moves only about 2 MB a second, so a plain list with the
+    /// hostile account's metadata would take longer than a drain waits.
+    async fn fetch(&mut self, path: &str) -> Reply<Response> {
+        let request = request("GET", path, &[("accept-encoding", "gzip")], String::new());
+        let mut response = self.http.send(request).await?;
+        if response.body.starts_with(&GZIP_MAGIC) {
+            response.body = gunzip(&response.body).into();
+        }
+        Ok(response)
+    }
+
     async fn poll(&mut self) -> Reply<Contact> {
         if !self.registry.is_empty() {
-            let response = self.http.call("GET", "/eureka/apps/delta").await?;
+            let response = self.fetch("/eureka/apps/delta").await?;
             let delta = &response.json()["applications"];
             self.apply(delta);
             if delta["apps__hashcode"] == self.hash_code() {
                 return Ok(response.contact);
             }
         }
-        let response = self.http.call("GET", "/eureka/apps/").await?;
+        let response = self.fetch("/eureka/apps/").await?;
         self.registry.clear();
         self.apply(&response.json()["applications"]);
         Ok(response.contact)

@@ -17,6 +17,8 @@ use super::{Failure, REQUEST_TIMEOUT, Reply};
 use crate::cluster::{PASSWORD, Port};
 use crate::model::history::Contact;
 
+const STREAM_TIME: Duration = Duration::from_secs(2);
+
 pub(crate) struct HttpClient {
     pub(crate) route: Route,
     pub(crate) timeout: Duration,
@@ -56,8 +58,39 @@ impl HttpClient {
         .await
     }
 
-    pub(crate) async fn send(&mut self, mut request: Request<String>) -> Reply<Response> {
+    pub(crate) async fn send(&mut self, request: Request<String>) -> Reply<Response> {
         let server = self.route.address(self.port);
+        let reply = self.exchange(server, self.with_headers(server, request)).await;
+        if !matches!(reply, Ok(_) | Err(Failure::Error { code: ..500, .. })) {
+            self.connections.remove(&server);
+            self.route.fail_over();
+        }
+        reply
+    }
+
+    /// Returns the body of any response, and of a stream what has arrived within [`STREAM_TIME`].
+    pub(crate) async fn send_and_read_all(&mut self, request: Request<String>) -> Vec<u8> {
+        let server = self.route.address(self.port);
+        let request = self.with_headers(server, request);
+        let mut received = Vec::new();
+        let Ok(mut connection) = self.take_connection(server).await else {
+            return received;
+        };
+        let exchange = async {
+            connection.ready().await?;
+            let mut body = connection.send_request(request).await?.into_body();
+            while let Some(frame) = body.frame().await {
+                received.extend(frame?.data_ref().into_iter().flatten());
+            }
+            hyper::Result::Ok(())
+        };
+        if let Ok(Ok(())) = tokio::time::timeout(STREAM_TIME, exchange).await {
+            self.connections.insert(server, connection);
+        }
+        received
+    }
+
+    fn with_headers(&self, server: SocketAddr, mut request: Request<String>) -> Request<String> {
         let value = |text: String| HeaderValue::try_from(text).expect("ASCII text");
         request.headers_mut().insert(header::HOST, value(server.to_string()));
         if let Some(user) = self.route.user.filter(|_| self.port != Port::Nacos) {
@@ -66,26 +99,27 @@ impl HttpClient {
                 .headers_mut()
                 .insert(header::AUTHORIZATION, value(format!("Basic {credentials}")));
         }
-        let reply = self.exchange(server, request).await;
-        if !matches!(reply, Ok(_) | Err(Failure::Error { code: ..500, .. })) {
-            self.connections.remove(&server);
-            self.route.fail_over();
+        request
+    }
+
+    async fn take_connection(&mut self, server: SocketAddr) -> Reply<SendRequest<String>> {
+        if let Some(connection) = self
+            .connections
+            .remove(&server)
+            .filter(|connection| !connection.is_closed())
+        {
+            return Ok(connection);
         }
-        reply
+        let socket = TokioIo::new(self.route.connect(self.port).await?);
+        let (connection, driver) = handshake(socket)
+            .await
+            .map_err(|error| Failure::NotConnected(error.to_string()))?;
+        tokio::spawn(driver);
+        Ok(connection)
     }
 
     async fn exchange(&mut self, server: SocketAddr, request: Request<String>) -> Reply<Response> {
-        let mut connection = match self.connections.remove(&server) {
-            Some(connection) if !connection.is_closed() => connection,
-            _ => {
-                let socket = TokioIo::new(self.route.connect(self.port).await?);
-                let (connection, driver) = handshake(socket)
-                    .await
-                    .map_err(|error| Failure::NotConnected(error.to_string()))?;
-                tokio::spawn(driver);
-                connection
-            }
-        };
+        let mut connection = self.take_connection(server).await?;
         let exchange = async {
             connection.ready().await?;
             let (head, body) = connection.send_request(request).await?.into_parts();

@@ -121,6 +121,20 @@ impl NacosGrpcClient {
         self.disconnect_on_failure(reply)
     }
 
+    /// Returns the response or the error, followed by the pushes that have arrived. Unlike [`NacosGrpcClient::call`], it
+    /// keeps the connection and its subscriptions after an error.
+    pub(crate) async fn call_and_collect_pushes(&mut self, kind: &str, body: Value) -> String {
+        let mut received = match self.try_call(kind, body).await {
+            Ok(response) => response.to_string(),
+            Err(Failure::Error { message, .. }) => message,
+            failed => format!("{:?}", self.disconnect_on_failure(failed)),
+        };
+        while let Some(push) = self.connection.as_mut().and_then(|open| open.pushes.try_recv().ok()) {
+            received += &push.to_string();
+        }
+        received
+    }
+
     /// Returns false if the server has asked the client to move, so that it has to register and subscribe again.
     async fn check_health(&mut self) -> Reply<bool> {
         let reply = self.try_call("HealthCheckRequest", json!({})).await;
@@ -381,6 +395,10 @@ fn unframe(frame: &[u8]) -> Vec<u8> {
     if !is_compressed {
         return message.to_vec();
     }
+    gunzip(message)
+}
+
+pub(super) fn gunzip(message: &[u8]) -> Vec<u8> {
     let mut plain = Vec::new();
     let result = GzDecoder::new(message).read_to_end(&mut plain);
     result.expect("the server sends valid gzip");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use crate::model::names::{INTERFACE, InstanceId, Service};
+use crate::model::names::{CLASSIFIED, INTERFACE, InstanceId, Service, Team};
 use crate::os::clock::now;
 use crate::os::random::pick;
 
@@ -18,6 +18,9 @@ pub(crate) struct Registration {
 impl Registration {
     pub(crate) fn new(instance: InstanceId) -> Registration {
         let mut metadata = BTreeMap::from([("timestamp", now().as_millis().to_string())]);
+        if instance.service.team() == Team::Production {
+            metadata.insert("owner", CLASSIFIED.to_owned());
+        }
         if let Some(group) = instance.service.dubbo_group() {
             let parameters = [
                 ("application", "stock"),

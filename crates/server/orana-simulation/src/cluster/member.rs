@@ -43,6 +43,7 @@ impl Member {
         let password_file = disk::new_path();
         std::fs::write(&password_file, PASSWORD).expect("a writable directory");
         let all_protocols = "zookeeper,nacos,eureka,http";
+        let is_state_small = plan.hostile.is_some_and(|hostile| hostile.can_fill_state);
         let mut settings = vec![
             ("site", site.name().to_owned()),
             ("zookeeper", Port::ZooKeeper.at(ip).to_string()),
@@ -62,8 +63,12 @@ impl Member {
             ("drain-apply-dubbo", "500ms".to_owned()),
             ("drain-apply-other", "500ms".to_owned()),
             ("snapshot-log-entries", plan.snapshot_entries.to_string()),
-            // The defaults of these depend on the real host.
-            ("max-state-bytes", "256MiB".to_owned()),
+            // The defaults of these depend on the real host. A hostile account leaves each other account at least 1 % of
+            // the state for configs, and the teams publish about 20 KB.
+            (
+                "max-state-bytes",
+                if is_state_small { "3MiB" } else { "256MiB" }.to_owned(),
+            ),
             ("max-subscription-bytes", "256MiB".to_owned()),
             ("max-connections", "500".to_owned()),
         ];

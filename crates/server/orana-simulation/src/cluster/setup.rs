@@ -6,9 +6,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{PASSWORD, Port, Site};
+use crate::clients::http::{HttpClient, request};
 use crate::clients::{Reply, text};
-use crate::model::names::Team;
+use crate::model::names::{CLASSIFIED, DEPLOYER, HOSTILE_USER, INTERFACE, SANDBOX, Team, VAULT};
 use crate::os::script::{execute, wait, wait_for};
+use crate::plan::HostileAccount;
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Long enough for the first administrator to be created, or for a write to reach all members.
@@ -56,6 +58,53 @@ async fn create_teams(site: Rc<Site>) -> Reply<()> {
         }
         console.http.route.team = team;
         console.publish(0, Some(0)).await?;
+    }
+    if let Some(hostile) = site.plan.hostile {
+        create_hostile_account(&mut console.http, hostile).await?;
+        store_classified_data(&mut console.http).await?;
+    }
+    Ok(())
+}
+
+async fn create_hostile_account(http: &mut HttpClient, hostile: HostileAccount) -> Reply<()> {
+    http.send_json("POST", "/v1/namespaces", json!({"id": SANDBOX})).await?;
+    let scopes = if hostile.shares_namespace {
+        json!([
+            format!("namespace:{}", Team::Production.namespace()),
+            format!("service:{SANDBOX}*")
+        ])
+    } else {
+        json!([format!("namespace:{SANDBOX}")])
+    };
+    let mut bindings = vec![json!({"role": "operator", "scopes": scopes})];
+    if hostile.views_development {
+        bindings.push(json!({"role": "viewer", "scopes": [format!("namespace:{}", Team::Development.namespace())]}));
+    }
+    let user = json!({"name": HOSTILE_USER, "password": PASSWORD, "bindings": bindings});
+    http.send_json("POST", "/v1/users", user).await?;
+
+    let services = ["shop", "pay*", "warehouse", INTERFACE];
+    let user = json!({"name": DEPLOYER, "password": PASSWORD, "role": "operator", "scopes": services});
+    http.send_json("POST", "/v1/users", user).await.map(drop)
+}
+
+/// The hostile account knows the names of the teams' services and configs. These names it can only learn from a leak.
+async fn store_classified_data(http: &mut HttpClient) -> Reply<()> {
+    let vault = json!({"id": VAULT, "description": CLASSIFIED});
+    http.send_json("POST", "/v1/namespaces", vault).await?;
+    let rule = format!("configVersion: v3.0\nkey: {CLASSIFIED}\nconditions: ['=> port = 1']\n");
+    for namespace in [VAULT, Team::Production.namespace()] {
+        let instance = json!({"namespace": namespace, "address": "10.9.9.9:80"});
+        http.send_json("POST", &format!("/v1/services/{CLASSIFIED}/instances"), instance)
+            .await?;
+        for name in [
+            format!("DEFAULT_GROUP/{CLASSIFIED}.yaml"),
+            format!("dubbo/{CLASSIFIED}.condition-router"),
+        ] {
+            let path = format!("/v1/configs/{namespace}/{name}?force=true");
+            http.send(request("PUT", &path, &[("if-none-match", "*")], rule.clone()))
+                .await?;
+        }
     }
     Ok(())
 }

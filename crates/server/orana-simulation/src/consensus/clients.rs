@@ -457,8 +457,8 @@ async fn write_shared(access: &ClientAccess, member: usize, versions: &mut [i32;
 pub(super) async fn hold_leases(access: Arc<ClientAccess>, client: usize) {
     let mut member = client;
     while !access.is_ending() {
-        // A leader that has lost the others believes in its majority for half a second. Short leases end in
-        // this time.
+        // A leader that has lost the others believes that it has quorum for half a second. Short leases end in this
+        // time.
         let is_short = random(0..3) > 0;
         let period = Duration::from_millis(if is_short { random(500..700) } else { random(800..2_000) });
         let (period_ms, secret) = (period.as_millis() as u32, [1; 16]);

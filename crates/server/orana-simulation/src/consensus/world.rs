@@ -147,7 +147,7 @@ impl World {
             removing: None,
             max_calm: [500, 1_500, 6_000][random(0..3) as usize],
             has_outages,
-            // Without snapshots, a member that was cut off gets the commands that it has missed.
+            // Without snapshots, a member that was isolated gets the commands that it has missed.
             snapshot_entries: if has_outages && random(0..2) == 0 { 5_000 } else { 50 },
         };
         (0..MAX_MEMBERS).for_each(|member| world.start(member));

@@ -9,7 +9,9 @@ pub(crate) mod known_bugs;
 mod last_instance;
 mod liveness;
 mod locks;
+mod readiness;
 mod removal;
+mod rollouts;
 mod truth;
 
 use crate::model::Time;
@@ -40,6 +42,11 @@ pub(crate) enum Invariant {
     ListHasOnlyOwnInstances,
     ConsoleMatchesClients,
     ResponsesAreTrue,
+    BadChangeIsContained,
+    GoodChangeIsNotRolledBack,
+    RolloutEnds,
+    UnreadyInstanceIsHidden,
+    ReadyInstanceIsListed,
 }
 
 #[derive(Debug)]
@@ -65,6 +72,8 @@ pub(crate) fn check(history: &History) -> Vec<Violation> {
         last_instance::check,
         isolation::check,
         truth::check,
+        rollouts::check,
+        readiness::check,
     ];
     let mut violations = Vec::new();
     for check in guarantees {

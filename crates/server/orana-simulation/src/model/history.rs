@@ -7,6 +7,7 @@ use std::ops::Range;
 
 use super::Time;
 use super::disturbances::{Disturbances, Fault, PROPAGATION};
+use super::fleet::Fleet;
 use super::names::{ConfigId, InstanceId, Protocol, Service, SiteId, Topic};
 use super::register::Register;
 
@@ -23,11 +24,13 @@ pub(crate) struct History {
     pub(crate) listeners: Vec<Listener>,
     /// For each holder of the lock: from its acquisition to the sending of the last request that a member answered.
     pub(crate) lock_tenures: Vec<Range<Time>>,
+    /// Only in a rollout world.
+    pub(crate) fleet: Option<Fleet>,
     /// Valid requests that have failed.
     pub(crate) failed_requests: Vec<Incident>,
     /// Servers that have exited on their own.
     pub(crate) server_exits: Vec<Incident>,
-    /// Requests outside the account's scope that have succeeded.
+    /// Responses that have shown the hostile account the data of others.
     pub(crate) intrusions: Vec<Incident>,
     /// Responses that contradict what the client knows for certain.
     pub(crate) false_reports: Vec<Incident>,

@@ -75,7 +75,7 @@ impl History {
         let exited = provider.exited.unwrap_or(Time::MAX);
         let lease = match provider.protocol {
             Protocol::NacosGrpc if faults.is_calm(exited) && faults.is_calm(exited.saturating_add(EXPIRY_DELAY)) => {
-                return exited.saturating_add(self.doubt_about_balancer(provider, exited));
+                return exited.saturating_add(self.balancer_detection_delay(provider, exited));
             }
             Protocol::NacosGrpc => CONNECTION_LEASE,
             _ => LEASE,
@@ -84,7 +84,7 @@ impl History {
     }
 
     /// A member can tell a crash from a restart of the load balancer only if another connection stays open.
-    fn doubt_about_balancer(&self, provider: &Provider, exited: Time) -> Duration {
+    fn balancer_detection_delay(&self, provider: &Provider, exited: Time) -> Duration {
         let member = provider.heartbeats.last().map(|contact| contact.member);
         let connected = self.consumers.iter().filter(|consumer| {
             consumer.site == provider.instance.site

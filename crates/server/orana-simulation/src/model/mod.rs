@@ -3,6 +3,7 @@
 //! Nothing in this folder or in `invariants/` uses code of the product.
 
 pub(crate) mod disturbances;
+pub(crate) mod fleet;
 pub(crate) mod history;
 pub(crate) mod instances;
 pub(crate) mod names;

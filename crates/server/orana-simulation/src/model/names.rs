@@ -4,6 +4,15 @@ use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 pub(crate) const INTERFACE: &str = "org.example.Stock";
+pub(crate) const HOSTILE_USER: &str = "mallory";
+/// The hostile account's namespace, and the prefix of its services and configs.
+pub(crate) const SANDBOX: &str = "sandbox";
+/// A namespace that only the administrator uses.
+pub(crate) const VAULT: &str = "vault";
+/// Marks names and data that the hostile account must never see.
+pub(crate) const CLASSIFIED: &str = "classified";
+/// The account that drains the instances of both teams while a hostile account is at work.
+pub(crate) const DEPLOYER: &str = "classified-deployer";
 
 /// The number is the second byte of the site's addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

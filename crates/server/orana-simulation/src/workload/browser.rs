@@ -39,7 +39,7 @@ pub(crate) async fn browse(site: Rc<Site>) {
 }
 
 /// Prefers the links of the content, because those of the navigation lead to the same few pages.
-fn pick_link(html: &str) -> Option<String> {
+pub(super) fn pick_link(html: &str) -> Option<String> {
     let (navigation, content) = html.split_once("<body")?.1.split_once("<main")?;
     let part = if one_in(4) { navigation } else { content };
     let links: Vec<_> = part

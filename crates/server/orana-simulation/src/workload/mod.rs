@@ -3,7 +3,8 @@
 pub(crate) mod browser;
 pub(crate) mod configs;
 pub(crate) mod consumers;
-pub(crate) mod intruder;
+pub(crate) mod fleet;
+pub(crate) mod hostile;
 pub(crate) mod locks;
 pub(crate) mod operator;
 pub(crate) mod providers;

@@ -16,7 +16,7 @@ use crate::cluster::Site;
 use crate::model::Time;
 use crate::model::disturbances::{Fault, PROPAGATION};
 use crate::model::history::{Drain, History, Overrides, Provider, with_history};
-use crate::model::names::{InstanceId, Protocol, Service, Team, Topic};
+use crate::model::names::{DEPLOYER, InstanceId, Protocol, Service, Team, Topic};
 use crate::model::register::{Outcome, Register};
 use crate::os::clock::now;
 use crate::os::random::{millis, one_in, pick, sample};
@@ -115,6 +115,10 @@ impl Operator {
 
     async fn drain(&mut self, instance: InstanceId) {
         let (sent, is_forced) = (now(), one_in(4));
+        // An administrator's drain would also cover what the hostile account has registered at the address.
+        if self.site.plan.hostile.is_some() {
+            self.console.http.route.user = Some(DEPLOYER);
+        }
         let request = self.console.http.send_json(
             "POST",
             "/v1/drains",

@@ -1,11 +1,12 @@
 //! Leases, which own ephemeral nodes. A ZooKeeper session is a lease; other protocols keep a lease alive
 //! by a connection, a heartbeat or a renewal. This crate does not measure time: the leader proposes
-//! [`crate::CommandAction::Revoke`] when a lease has expired.
+//! [`crate::CommandAction::Expire`] when a lease has expired.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::growth_ledger::AccountId;
 use crate::tree::owner_list::OwnerList;
 
 /// A lease. Snapshots contain the fields by position, so any change of them needs a new snapshot format.
@@ -21,6 +22,8 @@ pub struct Lease {
     /// Set if the lease is older than a restore or recovery. No ZooKeeper client may resume it, because the client may
     /// rely on writes that were lost.
     pub is_orphaned: bool,
+    /// The first account that has used the lease. It is credited when the lease ends.
+    pub(crate) account: Option<AccountId>,
 }
 
 impl Lease {

@@ -177,7 +177,7 @@ mod tests {
             Err(RejectionReason::NoNode)
         );
         assert_eq!(perform(&mut state, 2, None, attach(0)), Ok(CommandEffect::Attached));
-        // The first member was slower, or its client is gone.
+        // The first member was slower, or its client has disconnected.
         assert_eq!(
             perform(&mut state, 1, None, attach(0)),
             Err(RejectionReason::LeaseMoved)

@@ -61,11 +61,13 @@ areas! {
     Reverts = "reverts",
     /// Expiry times of recent `Idempotency-Key`s. The change itself creates the record.
     IdempotencyKeys = "idempotency-keys",
-    /// Drains, by [name](crate::drain::name).
+    /// Drains, by [name](crate::drain::DrainName).
     Drains = "drains",
+    /// The directories in which confined drains hold, by address, drain and directory. The drain itself writes them.
+    DrainedDirectories = "drained-directories",
     /// One record that each new drain changes, so that two drains cannot take the last two instances together.
     DrainSequence = "drain-sequence",
-    /// Users and service accounts, by kind and name, and the last use of each token.
+    /// Accounts and groups, by kind and name, and the last use of each token.
     Accounts = "accounts",
     /// The sessions that an account has closed by a logout, by kind and name of the account.
     ClosedSessions = "closed-sessions",
@@ -101,6 +103,24 @@ areas! {
     AuditLogins = "audit-logins",
     /// Audit entries for failed logins.
     AuditFailedLogins = "audit-failed-logins",
+    /// Audit entries for the mappings that Dubbo providers write.
+    AuditMappings = "audit-mappings",
+    /// Muted problems and retired services, by the ID of the problem.
+    Mutes = "mutes",
+    /// Webhook targets, by name.
+    Webhooks = "webhooks",
+    /// What each webhook target has been told, by name.
+    WebhookProgress = "webhook-progress",
+    /// The latest delivery attempts of each webhook target, by name.
+    WebhookDeliveries = "webhook-deliveries",
+    /// Readiness gate policies, by namespace and directory.
+    ReadinessGates = "readiness-gates",
+    /// The instances that recently left a gated service, by namespace and instance. The state machine writes them.
+    Departures = "departures",
+    /// The latest staged rollout of each config, by namespace and `GROUP/DATA_ID`.
+    Rollouts = "rollouts",
+    /// The default rollout policy, by namespace.
+    RolloutPolicies = "rollout-policies",
 }
 
 /// Which memory limit applies to a record write.
@@ -121,12 +141,15 @@ impl Area {
             | Area::Configs
             | Area::CanaryReleases
             | Area::SiteCopies
+            | Area::ReadinessGates
+            | Area::RolloutPolicies
             | Area::SitePolicies => AreaGrowth::NamespaceData,
             Area::RemoteChecks
             | Area::Namespaces
             | Area::ConfigAttributes
             | Area::ConfigHistory
             | Area::Drafts
+            | Area::Mutes
             | Area::Imports => AreaGrowth::Global(GrowthKind::Data),
             Area::Reverts
             | Area::IdempotencyKeys
@@ -134,17 +157,26 @@ impl Area {
             | Area::SiteLeases
             | Area::SiteOutages
             | Area::SiteFollowers
+            | Area::Departures
             | Area::Backups => AreaGrowth::Global(GrowthKind::Session),
             // Operators need these to regain control of a full server.
-            Area::Drains | Area::DrainSequence | Area::Accounts | Area::SiteLinks | Area::HttpAddresses => {
-                AreaGrowth::Global(GrowthKind::Control)
-            }
+            Area::Drains
+            | Area::DrainedDirectories
+            | Area::DrainSequence
+            | Area::Accounts
+            | Area::SiteLinks
+            | Area::Rollouts
+            | Area::Webhooks
+            | Area::WebhookProgress
+            | Area::WebhookDeliveries
+            | Area::HttpAddresses => AreaGrowth::Global(GrowthKind::Control),
             // The state machine appends these entries itself, and the audit log has its own size limits.
             Area::AuditChanges
             | Area::AuditClientWrites
             | Area::AuditRejections
             | Area::AuditAdministration
             | Area::AuditAcls
+            | Area::AuditMappings
             | Area::AuditLogins
             | Area::AuditFailedLogins => AreaGrowth::Global(GrowthKind::Control),
         }

@@ -3,19 +3,21 @@
 
 mod areas;
 mod eviction;
+mod routing;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::Timestamp;
-use orana_core::audit::AuditEvent;
+use orana_core::audit::{AuditCategory, AuditEvent};
 use serde::{Deserialize, Serialize};
 
 use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::fork::CLIENT_TIME_SCHEME;
 use crate::growth::namespace_of_config;
+use crate::growth_ledger::PAYER_SCHEME;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
@@ -120,7 +122,9 @@ pub struct AuditHeader {
 /// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
-    let first = identities.first().filter(|first| *first.scheme != *CLIENT_TIME_SCHEME);
+    let first = identities
+        .first()
+        .filter(|first| ![CLIENT_TIME_SCHEME, PAYER_SCHEME].contains(&&*first.scheme));
     let (protocol, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
     [
         user.map_or("", |user| &user.id),
@@ -283,7 +287,7 @@ impl State {
     }
 
     /// Describes a command that wrote new versions of `configs`, or returns `None` if it needs no entry.
-    fn note_for(&self, command: &Command, configs: &[Arc<str>]) -> Option<AuditNote> {
+    fn note_for(&self, command: &Command, configs: &[Arc<str>], changes: &[TreeChange]) -> Option<AuditNote> {
         match &command.action {
             CommandAction::Audited(change) if change.note.is_some() => change.note.clone(),
             CommandAction::SetInstance(write) => write.note.clone(),
@@ -293,6 +297,10 @@ impl State {
                 (!self.has_import_entry(command, &note.event)).then_some(note)
             }
             _ => {
+                // This comes first, because the entry lists the configurations in any case.
+                if let Some(event) = self.routing_event(changes) {
+                    return Some(AuditNote::new(event, None));
+                }
                 let path = configs.first()?.to_string();
                 let event = if self.stored_text(&path).is_empty() {
                     AuditEvent::ConfigNodeDeleted { path }
@@ -306,14 +314,14 @@ impl State {
 
     /// Writes the entry of a command that has succeeded, if it needs one.
     pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
-        // A multi can write one large text many times. Only its last content becomes a version.
+        // A multi can write the same large node many times. Only its last content becomes a version.
         let mut paths = BTreeSet::new();
         let (canaries, texts): (Vec<_>, Vec<_>) = changes
             .iter()
             .filter(|change| changes.len() == 1 || paths.insert(&change.path))
             .filter_map(|change| self.record_version(change))
             .partition(|path| is_canary(path));
-        let Some(note) = self.note_for(command, &texts) else {
+        let Some(note) = self.note_for(command, &texts, changes) else {
             return;
         };
         let [user, protocol, address] = describe_client(&command.identities).map(str::to_owned);
@@ -322,7 +330,12 @@ impl State {
                 command.action,
                 CommandAction::Audited(_) | CommandAction::SetInstance(_)
             );
-        let area = area_of(note.event.category(), is_from_operator);
+        let category = match note.event.category() {
+            // A config version looks up its author among the entries of the `Change` category.
+            AuditCategory::Mapping if !texts.is_empty() => AuditCategory::Change,
+            category => category,
+        };
+        let area = area_of(category, is_from_operator);
         let of_config = texts.first().or(canaries.first()).map(|path| namespace_of_config(path));
         let namespace = of_config.or(note.event.namespace()).unwrap_or_default().to_owned();
         let entry = AuditEntry {

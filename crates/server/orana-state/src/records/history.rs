@@ -47,10 +47,17 @@ pub struct ConfigVersion<'s> {
 
 /// Whether the path is `/dubbo/config/…`, or a configuration of another namespace.
 pub(crate) fn is_text(path: &str) -> bool {
-    path.starts_with("/dubbo/config/")
+    (path.starts_with("/dubbo/config/") && legacy_mapping(path).is_none())
         || path
             .strip_prefix(CONFIG_AREA_PATH)
             .is_some_and(|rest| !rest.starts_with("public/"))
+}
+
+/// The interface and the application in `/dubbo/config/mapping/INTERFACE/APPLICATION`. Such a node is a mapping of
+/// Dubbo 2.7, not a configuration: its provider writes the current time into it at each start.
+pub(crate) fn legacy_mapping(path: &str) -> Option<(&str, &str)> {
+    let names = path.strip_prefix("/dubbo/config/mapping/")?.split_once('/');
+    names.filter(|(_, application)| !application.contains('/'))
 }
 
 /// Whether the path is that of a canary release by address or by label. Each has its own history, so it neither
@@ -112,7 +119,7 @@ impl State {
 
     pub(crate) fn stored_text(&self, path: &str) -> &[u8] {
         let slot = match path.strip_prefix("\0/") {
-            // The fifth name is that of a release, whose tag may contain slashes.
+            // The fifth path component names a release, whose tag may contain slashes.
             Some(names) => self.system_node(&names.splitn(5, '/').collect::<Vec<_>>()),
             None => self.tree.find(path),
         };

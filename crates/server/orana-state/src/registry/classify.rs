@@ -9,7 +9,7 @@
 //! None of this matters for a node without a session, so a static instance only needs an address and a port.
 
 mod curator_metadata;
-mod provider_url;
+pub(crate) mod provider_url;
 
 use std::borrow::Cow;
 

@@ -5,8 +5,13 @@
 //! [`AuditedChange`](crate::records::audit::AuditedChange). It also hides instances that register later. It holds in all
 //! namespaces, unless its name ends with `@NAMESPACE`. The drain [`WHOLE_SITE`] hides all instances except those of
 //! other sites.
+//!
+//! Teams that share a namespace also share its addresses over time. A drain by an account that may change only a part of
+//! the namespace is therefore *confined*: its name ends with `@NAMESPACE@OWNER`, and it applies only in the directories
+//! that [`Area::DrainedDirectories`] lists for it.
 
 use std::collections::BTreeSet;
+use std::fmt;
 
 use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
@@ -15,7 +20,7 @@ use crate::command::{Command, CommandAction};
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
-use crate::records::system::{RecordRef, RecordWrite};
+use crate::records::system::RecordWrite;
 use crate::registry::instance::{Address, InstanceRef, has_two_levels};
 use crate::registry::registration::ClientProtocol;
 use crate::registry::suspect::ServiceDirectory;
@@ -25,6 +30,7 @@ use crate::tree::node::NodeSlot;
 
 /// The area of the system part that contains the drains.
 const AREA: &str = Area::Drains.name();
+const CONFINED_AREA: &str = Area::DrainedDirectories.name();
 /// In place of an address: all instances that were registered at this site.
 pub const WHOLE_SITE: &str = "*";
 
@@ -33,7 +39,7 @@ pub const WHOLE_SITE: &str = "*";
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct DrainScope {
     /// The directories in which the search found instances, or entries that it could not read. ZooKeeper clients
-    /// keep a stale list for any directory that is missing here.
+    /// keep a stale list for any directory that is missing here. A confined drain holds in exactly these.
     pub directories: BTreeSet<ServiceDirectory>,
     /// The search has seen all commands up to this one.
     pub searched: Option<Zxid>,
@@ -50,7 +56,7 @@ struct DrainCoverage<'n> {
 
 impl<'n> DrainCoverage<'n> {
     fn of_name(name: &'n str) -> DrainCoverage<'n> {
-        let (address, namespace) = split_name(name);
+        let DrainName { address, namespace, .. } = DrainName::parse(name);
         DrainCoverage {
             address: (address != WHOLE_SITE).then(|| Address::parse(address)),
             namespace,
@@ -75,20 +81,45 @@ pub fn applies_to(directory: &str) -> bool {
     directory.ends_with("/providers") || has_two_levels(directory)
 }
 
-/// The name of the drain of an address in one namespace, or in all.
-pub fn name(address: &str, namespace: Option<&str>) -> String {
-    match namespace {
-        Some(namespace) => [address, "@", namespace].concat(),
-        None => address.to_owned(),
+/// The name of a drain's record, which is also its ID in the API: `ADDRESS`, `ADDRESS@NAMESPACE`, or
+/// `ADDRESS@NAMESPACE@OWNER`, in which the namespace can be empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DrainName<'n> {
+    /// `HOST`, `HOST:PORT` or [`WHOLE_SITE`].
+    pub address: &'n str,
+    /// `None` for all namespaces.
+    pub namespace: Option<&'n str>,
+    /// The account that has started a confined drain.
+    pub owner: Option<&'n str>,
+}
+
+impl<'n> DrainName<'n> {
+    /// Splits a name without validating its parts.
+    pub fn parse(name: &'n str) -> DrainName<'n> {
+        let mut parts = name.splitn(3, '@');
+        let (address, namespace, owner) = (parts.next().unwrap_or(name), parts.next(), parts.next());
+        DrainName {
+            address,
+            namespace: namespace.filter(|namespace| owner.is_none() || !namespace.is_empty()),
+            owner,
+        }
     }
 }
 
-/// The address in the name of a drain, and its namespace if it holds in only one.
-pub fn split_name(name: &str) -> (&str, Option<&str>) {
-    match name.split_once('@') {
-        Some((address, namespace)) => (address, Some(namespace)),
-        None => (name, None),
+impl fmt::Display for DrainName<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let address = self.address;
+        match (self.namespace, self.owner) {
+            (namespace, Some(owner)) => write!(f, "{address}@{}@{owner}", namespace.unwrap_or_default()),
+            (Some(namespace), None) => write!(f, "{address}@{namespace}"),
+            (None, None) => f.write_str(address),
+        }
     }
+}
+
+/// The name of a directory in [`Area::DrainedDirectories`].
+fn directory_key(namespace: &str, path: &str) -> String {
+    [namespace, path].concat()
 }
 
 /// The name of the drain that a write starts or ends.
@@ -119,27 +150,69 @@ impl State {
             .is_some_and(|area| self.tree.node(area).children > 0)
     }
 
-    /// The drain that holds for an entry in the namespace of a directory: that of its host, of its address, or of
-    /// the whole site. `protocol` is that of the entry.
-    pub fn drain_of_entry(
+    /// Whether a drain holds for an entry of `directory`: that of its host, of its address, or of the whole site.
+    /// `protocol` is that of the entry.
+    pub fn is_drained(
         &self,
         namespace: &str,
+        directory: &str,
         address: &Address<'_>,
         protocol: Option<ClientProtocol>,
-    ) -> Option<RecordRef<'_>> {
-        let area = self
+    ) -> bool {
+        let Some(area) = self
             .system_node(&[AREA])
-            .filter(|area| self.tree.node(*area).children > 0)?;
-        let named = |name: &str| {
-            let slot = self.tree.child(area, name.as_bytes())?;
-            // Clients can register any text as their host, including the name of another address's drain.
-            let coverage = DrainCoverage::of_name(name);
-            (coverage.includes_namespace(namespace) && coverage.includes_entry(address, protocol)).then_some(slot)
+            .filter(|area| self.tree.node(*area).children > 0)
+        else {
+            return false;
         };
-        let find =
-            |target: &str| named(target).or_else(|| named(&name(target, Some(NamespaceId::owner_of(namespace)))));
-        let of_address = find(&address.host).or_else(|| find(&address.to_string()));
-        self.record_ref(of_address.or_else(|| find(WHOLE_SITE))?)
+        let holds = |name: &str| {
+            // Clients can register any text as their host, including the name of another address's drain.
+            self.tree.child(area, name.as_bytes()).is_some() && {
+                let coverage = DrainCoverage::of_name(name);
+                coverage.includes_namespace(namespace) && coverage.includes_entry(address, protocol)
+            }
+        };
+        let with_port = address.to_string();
+        let is_unconfined_drain = |address: &str| {
+            let in_namespace = DrainName {
+                address,
+                namespace: Some(NamespaceId::owner_of(namespace)),
+                owner: None,
+            };
+            holds(address) || holds(&in_namespace.to_string())
+        };
+        [&address.host, &*with_port, WHOLE_SITE]
+            .into_iter()
+            .any(is_unconfined_drain)
+            || self.is_in_confined_drain(&with_port, namespace, directory)
+    }
+
+    fn is_in_confined_drain(&self, address: &str, namespace: &str, directory: &str) -> bool {
+        let Some(drains) = self.system_node(&[CONFINED_AREA, address]) else {
+            return false;
+        };
+        let key = directory_key(namespace, directory);
+        let mut drains = self.tree.children(drains);
+        drains.any(|drain| self.tree.child(drain, key.as_bytes()).is_some())
+    }
+
+    /// Adds to the directories in which a confined drain holds.
+    fn confine_drain(&mut self, name: &str, directories: &BTreeSet<ServiceDirectory>) {
+        let address = DrainName::parse(name).address;
+        for directory in directories {
+            let key = directory_key(&directory.namespace, &directory.path);
+            self.create_system_node(&[CONFINED_AREA, address, name, &key]);
+        }
+    }
+
+    fn forget_confinement(&mut self, name: &str) {
+        let Some(drain) = self.system_node(&[CONFINED_AREA, DrainName::parse(name).address, name]) else {
+            return;
+        };
+        let of_address = self.tree.node(drain).parent;
+        for slot in Vec::from_iter(self.tree.children(drain).chain([drain, of_address])) {
+            self.forget_system_node(slot);
+        }
     }
 
     /// Writes a record. If that starts or ends a drain, touches the instances that no other drain covers.
@@ -155,9 +228,13 @@ impl State {
         self.check_record(write)?;
         if write.data.is_some() {
             self.touch_listed(target, scope, changes);
+            if DrainName::parse(target).owner.is_some() {
+                self.confine_drain(target, &scope.directories);
+            }
         }
         let effect = self.write_record(write, changes)?;
         if write.data.is_none() {
+            self.forget_confinement(target);
             self.touch_listed(target, scope, changes);
         }
         Ok(effect)
@@ -177,7 +254,9 @@ impl State {
             in_tree.max(self.registrations_changed(&directory.namespace, &directory.path)) > scope.searched
         };
         let mut directories = scope.directories.clone();
-        directories.extend(self.service_directories());
+        if DrainName::parse(target).owner.is_none() {
+            directories.extend(self.service_directories());
+        }
         directories.retain(|one| coverage.includes_namespace(&one.namespace));
         directories.retain(|one| applies_to(&one.path) && (scope.directories.contains(one) || is_newer(one)));
         for directory in directories {
@@ -186,9 +265,7 @@ impl State {
                     return false;
                 };
                 coverage.includes_entry(&address, entry.protocol)
-                    && self
-                        .drain_of_entry(&directory.namespace, &address, entry.protocol)
-                        .is_none()
+                    && !self.is_drained(&directory.namespace, &directory.path, &address, entry.protocol)
             };
             let instances = self.instances(&directory).filter(is_affected);
             for slot in instances

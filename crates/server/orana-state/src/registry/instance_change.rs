@@ -1,8 +1,10 @@
 //! Tells an observer when and why instances come, change and go.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use orana_core::Timestamp;
+use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction, WriteOp};
@@ -71,6 +73,8 @@ pub struct InstanceChange<'a> {
     pub directory: &'a str,
     /// The address of the instance.
     pub address: Address<'a>,
+    /// Which of the services in the directory it belongs to.
+    pub variant: ServiceVariant<'a>,
     /// The reason.
     pub event: InstanceEvent,
     /// Where it comes from.
@@ -79,11 +83,73 @@ pub struct InstanceChange<'a> {
     pub identities: &'a [ClientIdentity],
 }
 
+/// The version and the group that tell apart the services of one Dubbo interface. Both are empty for an application,
+/// and can be percent-encoded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ServiceVariant<'a> {
+    /// The parameter `version`.
+    pub version: &'a str,
+    /// The parameter `group`.
+    pub group: &'a str,
+}
+
+impl<'a> ServiceVariant<'a> {
+    /// Reads the name of a node, which is an encoded URL. Every change of an instance calls this while the state is
+    /// locked, so it searches the name instead of decoding it.
+    fn of_node(name: &'a str) -> ServiceVariant<'a> {
+        ServiceVariant {
+            version: encoded_parameter(name, "version%3D"),
+            group: encoded_parameter(name, "group%3D"),
+        }
+    }
+
+    fn of_change(directory: &str, change: &'a TreeChange) -> ServiceVariant<'a> {
+        let entry = path::split(&change.path).filter(|_| tree::category_of_directory(directory).is_some());
+        let Some((parent, name)) = entry else {
+            return ServiceVariant::default();
+        };
+        if parent.starts_with('/') {
+            return ServiceVariant::of_node(name);
+        }
+        match RegistrationName::parse(name.into()).map(|parsed| parsed.name) {
+            Some(Cow::Borrowed(name)) => ServiceVariant::of_node(name),
+            _ => ServiceVariant::default(),
+        }
+    }
+}
+
+/// The value after `key` in an encoded URL, or else that of `default.KEY`, which Dubbo 2.6 writes.
+pub(crate) fn encoded_parameter<'a>(url: &'a str, key: &str) -> &'a str {
+    let starts_parameter = |before: &str| before.ends_with("%26") || before.ends_with("%3F");
+    let mut default = "";
+    for (start, _) in url.match_indices(key) {
+        let (before, rest) = (&url[..start], &url[start + key.len()..]);
+        let value = rest.split("%26").next().unwrap_or_default();
+        if starts_parameter(before) {
+            return value;
+        }
+        if before.strip_suffix("default.").is_some_and(starts_parameter) {
+            default = value;
+        }
+    }
+    default
+}
+
 impl InstanceChange<'_> {
     /// Whether a client has sent the command, and not the server itself.
     pub fn is_from_client(&self) -> bool {
-        self.identities.iter().any(|one| *one.scheme != *CLIENT_TIME_SCHEME)
+        has_client(self.identities)
     }
+}
+
+fn has_client(identities: &[ClientIdentity]) -> bool {
+    identities.iter().any(|one| *one.scheme != *CLIENT_TIME_SCHEME)
+}
+
+/// Whether the instances that a command removes were given up by their client.
+pub(crate) fn is_deregistration(command: &Command) -> bool {
+    let event = event_of(command, ChangeKind::Deleted);
+    matches!(event, InstanceEvent::Removed | InstanceEvent::Closed) && has_client(&command.identities)
 }
 
 /// Follows the instances. It is called while the state is locked, so it must be fast and must not block.
@@ -107,23 +173,25 @@ impl State {
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
     ) {
-        let report = |namespace: &str, directory: &str, address: Address<'_>, event, origin| {
-            let change = InstanceChange {
-                zxid: self.zxid,
-                at: self.at,
-                namespace,
-                directory,
-                address,
-                event,
-                origin: if self.is_fork() {
-                    ChangeOrigin::Provisional
-                } else {
-                    origin
-                },
-                identities: &command.identities,
+        let report =
+            |namespace: &str, directory: &str, address: Address<'_>, variant: ServiceVariant<'_>, event, origin| {
+                let change = InstanceChange {
+                    zxid: self.zxid,
+                    at: self.at,
+                    namespace,
+                    directory,
+                    address,
+                    variant,
+                    event,
+                    origin: if self.is_fork() {
+                        ChangeOrigin::Provisional
+                    } else {
+                        origin
+                    },
+                    identities: &command.identities,
+                };
+                observers.iter().for_each(|observer| observer.instance_changed(&change));
             };
-            observers.iter().for_each(|observer| observer.instance_changed(&change));
-        };
         let revision = self.replicated_zxid();
         let report_path = |path: &str| {
             observers
@@ -157,6 +225,7 @@ impl State {
                         &directory.namespace,
                         &directory.path,
                         address,
+                        write.instance.variant(),
                         InstanceEvent::Changed,
                         ChangeOrigin::Log,
                     );
@@ -172,6 +241,7 @@ impl State {
                         namespace,
                         directory,
                         address,
+                        ServiceVariant::of_change(directory, change),
                         event_of(command, change.kind),
                         origin_of(change),
                     );
@@ -229,5 +299,36 @@ fn event_of(command: &Command, kind: ChangeKind) -> InstanceEvent {
         (.., ChangeKind::Created) => InstanceEvent::Registered,
         (.., ChangeKind::DataSet) => InstanceEvent::Changed,
         (.., ChangeKind::Deleted) => InstanceEvent::Removed,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_core::{ServiceUrl, percent};
+
+    use super::*;
+
+    #[test]
+    fn the_variant_of_a_node_is_that_of_its_decoded_url() {
+        for query in [
+            "",
+            "?version=1.0",
+            "?group=a&version=*",
+            "?application.version=7&dubbo.group=x&revision=2",
+            "?default.group=old&default.version=1&version=2",
+            "?a=version&group=b/c&version=",
+        ] {
+            let name = ServiceUrl::parse(&format!("dubbo://h:1/a.B{query}"))
+                .unwrap()
+                .to_node_name();
+            let key = ServiceUrl::service_key_of_node(&name).unwrap().unwrap();
+            let ServiceVariant { version, group } = ServiceVariant::of_node(&name);
+            let found = [version, group].map(|part| percent::decode(part).unwrap());
+            assert_eq!(
+                found,
+                [key.version(), key.group()].map(Option::unwrap_or_default),
+                "{query}"
+            );
+        }
     }
 }

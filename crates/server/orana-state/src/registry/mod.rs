@@ -7,6 +7,7 @@ pub(crate) mod classify;
 pub(crate) mod client_instance;
 pub mod drain;
 mod events;
+pub mod gate;
 pub(crate) mod instance;
 pub(crate) mod instance_change;
 pub(crate) mod instance_record;

@@ -9,6 +9,7 @@
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 use orana_core::registry::tree;
@@ -18,6 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::id::Zxid;
 use crate::records::area::Area;
 use crate::records::audit::AuditNote;
+use crate::registry::gate::Hold;
 use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
 use crate::registry::registration::ClientProtocol;
@@ -28,7 +30,7 @@ use crate::tree::node::NodeSlot;
 
 const AREA: &str = Area::InstanceSettings.name();
 /// The first byte of an encoded setting.
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 
 /// How long a setting outlives its instance. A client that only reconnects keeps it, and a
 /// later process at the same address does not inherit it. Nacos has the same time.
@@ -52,6 +54,8 @@ pub struct InstanceSetting {
     pub check: Option<HealthCheck>,
     /// Replaces [`InstanceRecord::healthy`] of a persistent instance.
     pub checked: Option<CheckOutcome>,
+    /// Keeps a new process out of the lists. The state sets it, and the leader removes it.
+    pub hold: Option<Hold>,
     /// The end of the last registration. The state sets it.
     pub vacant_since: Option<Timestamp>,
 }
@@ -166,9 +170,22 @@ impl InstanceKey {
         }
     }
 
+    /// The version and the group of a provider of an interface.
+    pub(crate) fn variant(&self) -> crate::ServiceVariant<'_> {
+        let (_, rest) = self.0.split_once(' ').unwrap_or_default();
+        let (version, group) = rest.split_once(':').unwrap_or_default();
+        crate::ServiceVariant { version, group }
+    }
+
     /// The address of the instance.
     pub fn address(&self) -> Address<'_> {
         Address::parse(self.0.split(' ').next().unwrap_or_default())
+    }
+}
+
+impl fmt::Display for InstanceKey {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
     }
 }
 
@@ -180,6 +197,7 @@ impl InstanceSetting {
             && self.metadata.is_empty()
             && self.check.is_none()
             && self.checked.is_none()
+            && self.hold.is_none()
     }
 
     /// Whether the setting has outlived its instance for too long.
@@ -203,6 +221,7 @@ impl InstanceSetting {
         let checked = self.checked.as_ref().filter(|_| is_persistent);
         OperatorOverrides {
             is_drained: false,
+            is_gated: self.hold.is_some(),
             is_enabled: status.map(|status| status == OverrideStatus::Up),
             is_healthy: checked.map(|outcome| outcome.is_healthy),
             has_weight: self.weight.map(|weight| weight > 0.0),

@@ -152,7 +152,7 @@ fn policy_name(key: Option<&ServiceKey>) -> Cow<'static, str> {
 }
 
 /// The group of an entry with this name.
-pub(super) fn group_of(kind: InstanceKind, name: &str) -> Cow<'static, str> {
+pub(crate) fn group_of(kind: InstanceKind, name: &str) -> Cow<'static, str> {
     match kind {
         InstanceKind::Plain => PLAIN_GROUP.into(),
         InstanceKind::DubboApplication => DUBBO_APPLICATION_GROUP.into(),

@@ -41,6 +41,8 @@ pub enum Liveness {
 pub struct OperatorOverrides {
     /// Whether a drain covers the address.
     pub is_drained: bool,
+    /// Whether the readiness gate holds the instance.
+    pub is_gated: bool,
     /// Replaces [`InstanceFacts::is_enabled`].
     pub is_enabled: Option<bool>,
     /// Replaces [`InstanceFacts::is_healthy`] with the result of a health check.
@@ -97,6 +99,8 @@ pub enum UnlistedReason {
     Drained,
     /// See [`Liveness::Hidden`].
     Hidden,
+    /// It is a new process, and the readiness gate holds it.
+    Gated,
 }
 
 /// Decides the status of one registration. The first reason that applies wins.
@@ -106,6 +110,7 @@ pub fn serving_status(facts: InstanceFacts, liveness: Liveness, overrides: Opera
     }
     match (liveness, not_serving_reason(facts, overrides)) {
         (Liveness::Hidden, _) => ServingStatus::Unlisted(UnlistedReason::Hidden),
+        _ if overrides.is_gated => ServingStatus::Unlisted(UnlistedReason::Gated),
         (_, Some(reason)) => ServingStatus::NotServing(reason),
         (Liveness::Suspect(reason), None) => ServingStatus::Suspect(reason),
         (Liveness::Alive, None) => ServingStatus::Serving,

@@ -89,8 +89,7 @@ impl State {
             .setting_of_entry(namespace, directory, &entry.name, &address)
             .unwrap_or_default();
         OperatorOverrides {
-            is_drained: drain::applies_to(directory)
-                && self.drain_of_entry(namespace, &address, entry.protocol).is_some(),
+            is_drained: drain::applies_to(directory) && self.is_drained(namespace, directory, &address, entry.protocol),
             ..setting.overrides(entry.protocol, &entry.name, entry.lease.is_none())
         }
     }

@@ -37,7 +37,7 @@ pub struct Suspicion {
 /// What the server has seen of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum SuspicionCause {
-    /// Nothing for the whole period of its lease. The expiry is held back: the lease is a *suspect*.
+    /// The client sent no heartbeat for a whole lease period. Self-preservation keeps the lease as a *suspect*.
     MissedHeartbeats,
     /// The end of its connection. The lease expires on time.
     LostConnection,
@@ -73,13 +73,13 @@ impl ServiceDirectory {
 }
 
 impl State {
-    /// Whether the expiry of the lease is held back.
+    /// Whether self-preservation keeps the lease from expiring.
     pub fn is_suspect(&self, lease: LeaseId) -> bool {
         self.suspicion(lease)
             .is_some_and(|suspicion| suspicion.cause == SuspicionCause::MissedHeartbeats)
     }
 
-    /// The leases whose expiry is held back.
+    /// The leases that self-preservation keeps from expiring.
     pub fn suspects(&self) -> impl Iterator<Item = LeaseId> + '_ {
         self.suspicions.keys().copied().filter(|lease| self.is_suspect(*lease))
     }
@@ -156,6 +156,9 @@ impl State {
         if registrations.len() < lease.owned as usize {
             suspect = LeaseId(self.zxid.0);
             self.grant(suspect, lease.period_ms, lease.secret);
+            if let Some(successor) = self.leases.get_mut(&suspect) {
+                successor.account = lease.account;
+            }
             for slot in registrations {
                 self.change_owner(slot, NodeOwner::Lease(suspect));
             }

@@ -151,6 +151,7 @@ impl SnapshotDecoder {
             fork: None,
             ephemerals: header.ephemerals,
             bytes: header.bytes,
+            ledger: header.ledger,
             reapable_nodes: header.reapable_nodes,
             decisions: Default::default(),
             log_format: header.log_format,

@@ -1,5 +1,4 @@
-//! Prepares a copy of the state for a new cluster, when a backup is restored or the majority of the members
-//! is lost for good.
+//! Prepares a copy of the state for a new cluster, when a backup is restored or quorum is lost for good.
 //!
 //! Clients of the earlier cluster reconnect with the last zxid that they have seen, which may be newer than
 //! the copy. A server rejects a client that has seen more than itself. And it repeats only the events of

@@ -7,6 +7,7 @@ use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::clock::RetentionClock;
+use crate::growth_ledger::GrowthLedger;
 use crate::id::{LeaseId, Zxid};
 use crate::leases::heartbeat_status::HeartbeatStatus;
 use crate::leases::lease::Lease;
@@ -50,6 +51,7 @@ pub(super) struct HeaderRecord {
     pub(super) free_head: NodeSlot,
     pub(super) ephemerals: usize,
     pub(super) bytes: u64,
+    pub(super) ledger: GrowthLedger,
     pub(super) reapable_nodes: OwnerList,
     pub(super) log_format: u32,
 }

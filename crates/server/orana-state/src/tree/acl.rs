@@ -17,7 +17,7 @@ pub mod limits;
 mod table;
 
 pub use decisions::AclDecisions;
-pub(crate) use table::{AclId, AclTable, InternedAcl};
+pub(crate) use table::{AclId, AclTable, InternedAcl, entry_bytes};
 
 /// Grants permissions to one identity.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

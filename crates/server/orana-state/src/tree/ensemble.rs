@@ -1,6 +1,6 @@
-//! The members of the cluster as clients see them: the node `/zookeeper/config`, in the format that
-//! ZooKeeper's clients parse. Curator replaces its list of servers by the client addresses in this text, so
-//! it is empty until each voter has one.
+//! The cluster's members as clients see them: the node `/zookeeper/config`, in the format that ZooKeeper clients parse.
+//! Curator replaces its server list with the client addresses in this node, so the node is empty until every voter has
+//! a client address.
 //!
 //! The text is part of the state, so that watches on it work like all others. Therefore all versions must
 //! write the same text for the same members.

@@ -1,4 +1,4 @@
-//! Applies write operations. The checks have the same order as in ZooKeeper's `PrepRequestCpu`,
+//! Applies write operations. The checks have the same order as in ZooKeeper's `PrepRequestProcessor`,
 //! because the client sees the first rejection.
 
 use std::sync::Arc;
@@ -252,7 +252,7 @@ impl State {
         let (parent_path, _) = path::split(requested)
             .filter(|_| memchr::memchr(0, requested.as_bytes()).is_none())
             .ok_or(RejectionReason::BadArguments)?;
-        // Nearly all nodes have the open list, which is valid.
+        // Nearly all nodes have the open ACL, which is always valid.
         let acl = match node.acl {
             [only] if *only == *OPEN => None,
             acl => Some(acl::normalize(acl, &by.identities)?),

@@ -1,6 +1,8 @@
-//! Detects accidental changes to the encodings of commands and snapshots, such as reordered variants or fields.
-//! After an intended change, `UPDATE_SNAPSHOTS=1 cargo test -p orana-state golden` rewrites the files.
+//! The frozen log and snapshot formats: the encoding of each command, its effect on the state, and the encoding of the state.
+//! `UPDATE_SNAPSHOTS=1` can append to the golden files, but never changes what they contain.
 
+use std::collections::BTreeSet;
+use std::fmt::Write;
 use std::path::PathBuf;
 
 use orana_core::audit::{AuditEvent, DrainId};
@@ -13,17 +15,19 @@ use orana_state::{
     RejectionReason, State, WriteOp, Zxid,
 };
 
-const CHANGED: &str = "an encoding changed; if that is intended, see \"Stored formats\" in CONTRIBUTING.md";
+const CHANGED: &str = "a frozen format changed; see \"Stored formats\" in CONTRIBUTING.md";
 
-/// Returns the committed bytes. With `UPDATE_SNAPSHOTS=1`, first replaces them by `bytes`.
+/// Returns the committed bytes. With `UPDATE_SNAPSHOTS=1`, first extends the file if `bytes` start with its content.
 fn golden(name: &str, bytes: &[u8]) -> Vec<u8> {
     let file = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("tests/golden")
         .join(name);
-    if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
+    let committed = std::fs::read(&file).unwrap_or_default();
+    if std::env::var_os("UPDATE_SNAPSHOTS").is_some() && bytes.starts_with(&committed) {
         std::fs::write(&file, bytes).expect("the golden file can be written");
+        return bytes.to_vec();
     }
-    std::fs::read(&file).unwrap_or_else(|error| panic!("tests/golden/{name}: {error}; UPDATE_SNAPSHOTS=1 writes it"))
+    committed
 }
 
 fn list(entries: &[(i32, &str, &str)]) -> Vec<AclEntry> {
@@ -147,8 +151,7 @@ fn commands() -> Vec<Command> {
     commands
 }
 
-/// Commands that are only encoded, and not applied to the sample state.
-fn unapplied_commands() -> Vec<Command> {
+fn lease_and_registry_commands() -> Vec<Command> {
     let write = WriteOp::CreateWithParents {
         path: "/dubbo/a.B/providers/at".into(),
         data: Some(b"10.0.0.1".to_vec()),
@@ -294,7 +297,7 @@ const REJECTIONS: [RejectionReason; 12] = [
     RejectionReason::NotAttempted,
 ];
 
-/// Fails to compile when a variant is added, as a reminder to add it to [`commands`].
+/// Fails to compile when a variant is added, as a reminder to append it to [`golden_log`].
 fn is_covered(command: &Command) {
     let write = |write: &WriteOp| match write {
         WriteOp::Create { lifetime, .. } => match lifetime {
@@ -316,6 +319,7 @@ fn is_covered(command: &Command) {
         | CommandAction::WriteSiteCopies(_)
         | CommandAction::NoteDeregistration(_)
         | CommandAction::Checkpoint
+        | CommandAction::SetPressureThreshold(_)
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
         | CommandAction::RemoveDirectory(_) => {}
@@ -352,23 +356,81 @@ fn sample_state() -> (State, Vec<CommandOutcome>) {
     (state, applied.outcomes)
 }
 
-#[test]
-fn the_encoding_of_commands_is_stable() {
-    let commands = [
+/// The commands of `tests/golden/log.txt`. Add new ones only at the end.
+fn golden_log() -> Vec<Command> {
+    [
         commands(),
-        unapplied_commands(),
+        lease_and_registry_commands(),
         setting_commands(),
         maintenance_commands(),
         import_commands(),
         site_commands(),
+        accepted_commands(),
     ]
-    .concat();
-    commands.iter().for_each(is_covered);
-    let bytes = postcard::to_stdvec(&commands).expect("commands can be written");
-    let golden_bytes = golden("commands.bin", &bytes);
-    let read: Vec<Command> = postcard::from_bytes(&golden_bytes).expect(CHANGED);
-    assert!(read == commands, "{CHANGED}");
-    assert!(bytes == golden_bytes, "{CHANGED}");
+    .concat()
+}
+
+/// The name of the command's variant.
+fn action_name(command: &Command) -> String {
+    let text = format!("{:?}", command.action);
+    text.chars().take_while(char::is_ascii_alphabetic).collect()
+}
+
+/// Applies each command in an entry of its own, one second apart. Returns its outcome and the digest of the state after it.
+fn replay(commands: &[Command]) -> Vec<(CommandOutcome, u128)> {
+    let mut state = State::new();
+    let apply = |(index, command): (u32, &Command)| {
+        let mut applied = state.apply(&LogEntry {
+            index: index.into(),
+            at: Timestamp::from_millis(1_700_000_000_000 + 1000 * i64::from(index)),
+            commands: vec![command.clone()],
+        });
+        let restored = State::decode(state.encode()).expect("a snapshot can be read");
+        assert_eq!(restored.digest(), state.digest());
+        (applied.outcomes.remove(0), state.digest())
+    };
+    (1..).zip(commands).map(apply).collect()
+}
+
+/// Members of two versions apply the same log during an upgrade, and a new version replays the log of an old one.
+#[test]
+fn the_encoding_and_the_effect_of_each_command_are_frozen() {
+    let commands = golden_log();
+    let mut text = String::new();
+    for (command, (outcome, digest)) in commands.iter().zip(replay(&commands)) {
+        is_covered(command);
+        let bytes = postcard::to_stdvec(command).expect("a command can be written");
+        assert_eq!(postcard::from_bytes::<Command>(&bytes).as_ref(), Ok(command));
+        let result = outcome
+            .result
+            .map_or_else(|reason| format!("{reason:?}"), |_| "ok".to_owned());
+        write!(text, "{} {result} {digest:032x} ", action_name(command)).expect("a string");
+        for byte in bytes {
+            write!(text, "{byte:02x}").expect("a string");
+        }
+        text.push('\n');
+    }
+    let committed = String::from_utf8(golden("log.txt", text.as_bytes())).expect("text");
+    for (number, (committed, actual)) in (1..).zip(committed.lines().zip(text.lines())) {
+        assert_eq!(actual, committed, "line {number}: {CHANGED}");
+    }
+    assert!(
+        text == committed,
+        "`UPDATE_SNAPSHOTS=1` appends new commands to tests/golden/log.txt"
+    );
+}
+
+/// A command that is always rejected would freeze nothing but its encoding.
+#[test]
+fn each_kind_of_command_succeeds_in_the_golden_log() {
+    let commands = golden_log();
+    let mut never_succeeded: BTreeSet<String> = commands.iter().map(action_name).collect();
+    for (command, (outcome, _)) in commands.iter().zip(replay(&commands)) {
+        if outcome.result.is_ok() {
+            never_succeeded.remove(&action_name(command));
+        }
+    }
+    assert_eq!(Vec::from_iter(never_succeeded), ["Reject"]);
 }
 
 fn setting_commands() -> Vec<Command> {
@@ -397,6 +459,12 @@ fn setting_commands() -> Vec<Command> {
             weight: Some(250.0),
             metadata: [("zone".into(), "a".into())].into(),
             check: Some(HealthCheck { method, port: Some(81) }),
+            hold: Some(orana_state::gate::Hold {
+                since: Timestamp::from_millis(6),
+                policy: ["public".into(), "*".into()],
+                peer_group: "plain".into(),
+                reason: orana_state::gate::HoldReason::NotReady,
+            }),
             checked: Some(CheckOutcome {
                 is_healthy: false,
                 check: "TCP".into(),
@@ -473,8 +541,83 @@ fn site_commands() -> Vec<Command> {
         CommandAction::WriteSiteCopies(Box::new(write)),
         CommandAction::NoteDeregistration(Box::new(instance)),
         CommandAction::Checkpoint,
+        CommandAction::SetPressureThreshold(1),
     ];
     actions.map(Command::of_server).into()
+}
+
+/// The kinds of commands that the state rejects in the lists above, this time with their preconditions met.
+fn accepted_commands() -> Vec<Command> {
+    let directory = orana_state::ServiceDirectory::from_stored("dev", "/services/cart");
+    let key = RegistrationKey {
+        namespace: NamespaceId::from_stored("dev"),
+        directory: "/services/cart".into(),
+        ..registration_key(ClientProtocol::Http)
+    };
+    let register = |owner| {
+        CommandAction::Register(Registration {
+            key: key.clone(),
+            kind: InstanceKind::Plain,
+            record: b"record".to_vec(),
+            owner,
+        })
+    };
+    // `replay` applies all commands in term 0.
+    let (lease, term) = (LeaseId::drawn(7), 0);
+    let ttl_node = create("/brief", None, vec![AclEntry::open()], NodeLifetime::Ttl(1), false);
+    let actions = [
+        CommandAction::Write(ttl_node),
+        CommandAction::Reap("/brief".into()),
+        register(RegistrationOwner::Persistent),
+        CommandAction::Deregister {
+            key: key.clone(),
+            ends_lease: false,
+        },
+        CommandAction::RemoveDirectory(directory.clone()),
+        register(RegistrationOwner::Lease(lease)),
+        CommandAction::SetInstance(Box::new(orana_state::setting::SettingWrite {
+            directory: directory.clone(),
+            instance: orana_state::setting::InstanceKey::of_address(&orana_state::Address::parse("h:1")),
+            setting: orana_state::setting::InstanceSetting {
+                weight: Some(250.0),
+                ..Default::default()
+            },
+            expected: Zxid(0),
+            note: None,
+        })),
+        CommandAction::Audited(Box::new(orana_state::audit::AuditedChange {
+            note: Some(audit_note()),
+            records: vec![RecordWrite::new(Area::Namespaces, &["prod"], Some(b"{}".to_vec()))],
+            ..Default::default()
+        })),
+        CommandAction::WriteSiteCopies(Box::new(orana_state::site::CopyWrite {
+            lease: LEASE,
+            directory: orana_state::ServiceDirectory::from_stored("dev", "/services/shop"),
+            copies: vec![orana_state::site::SiteCopy {
+                name: "a".into(),
+                kind: InstanceKind::Plain,
+                record: b"record".to_vec(),
+            }],
+            removed: Vec::new(),
+        })),
+        CommandAction::ReportHeartbeatStatus {
+            lease,
+            has_missed_heartbeats: true,
+            term,
+        },
+        CommandAction::Preserve { lease, term },
+        CommandAction::Hide {
+            lease,
+            directories: vec![directory],
+        },
+        CommandAction::Expire { lease, term },
+    ];
+    let mut commands = Vec::from(actions.map(Command::of_server));
+    commands.push(Command {
+        issuer: Some(LEASE),
+        ..Command::of_server(CommandAction::ReportDisconnection)
+    });
+    commands
 }
 
 #[test]

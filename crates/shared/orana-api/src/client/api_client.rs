@@ -9,6 +9,7 @@ use bytes::Bytes;
 use http::{Extensions, HeaderMap, HeaderName, HeaderValue, Method, Request, Response, header};
 use http_body::Body;
 use http_body_util::Full;
+use orana_core::NamespaceId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tower_service::Service;
@@ -30,6 +31,8 @@ pub struct ApiClient {
     /// Time for a request with its response, or with the head of a stream.
     timeout: Duration,
     max_response_bytes: usize,
+    /// Of the requests of applications; `None` for `public`.
+    pub(super) namespace: Option<Arc<str>>,
 }
 
 /// A successful response whose body is not decoded yet.
@@ -45,6 +48,7 @@ impl ApiClient {
     pub fn new(origin: impl Into<String>, settings: HttpSettings) -> ApiClient {
         ApiClient {
             headers: HeaderMap::new(),
+            namespace: None,
             timeout: settings.timeout,
             max_response_bytes: settings.max_response_bytes,
             transport: Arc::new(NetworkTransport {
@@ -65,6 +69,7 @@ impl ApiClient {
         ApiClient {
             transport: Arc::new(InProcessTransport { router, extensions }),
             headers: HeaderMap::new(),
+            namespace: None,
             timeout: Duration::MAX,
             max_response_bytes: usize::MAX,
         }
@@ -74,6 +79,13 @@ impl ApiClient {
     #[must_use]
     pub fn with_header(mut self, name: HeaderName, value: HeaderValue) -> ApiClient {
         self.headers.append(name, value);
+        self
+    }
+
+    /// Sets the namespace of the instances, interfaces and documents of applications. Requests of operators name their own.
+    #[must_use]
+    pub fn in_namespace(mut self, namespace: &NamespaceId) -> ApiClient {
+        self.namespace = (!namespace.is_public()).then(|| Arc::from(&**namespace));
         self
     }
 

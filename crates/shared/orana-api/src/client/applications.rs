@@ -56,30 +56,41 @@ impl Deregistration<'_> {
 }
 
 impl ApiClient {
+    /// Adds the namespace of the client to a path and its query.
+    pub fn with_namespace(&self, target: String) -> String {
+        match &self.namespace {
+            Some(namespace) if target.contains('?') => format!("{target}&namespace={namespace}"),
+            Some(namespace) => format!("{target}?namespace={namespace}"),
+            None => target,
+        }
+    }
+
     /// Registers an instance, or updates it.
     pub async fn register(&self, request: &InstanceRequest) -> Result<RegisteredInstance, ClientError> {
-        self.post("/v1/instances", request).await
+        self.post(&self.with_namespace("/v1/instances".to_owned()), request)
+            .await
     }
 
     /// Removes a registration.
     pub async fn deregister(&self, request: Deregistration<'_>) -> Result<(), ClientError> {
-        self.delete(&request.target()).await
+        self.delete(&self.with_namespace(request.target())).await
     }
 
     /// Renews the lease of one instance.
     pub async fn renew_instance(&self, service: &str, id: &str) -> Result<(), ClientError> {
         let lease = format!("{}/lease", instance_path(service, id));
-        self.renew_lease(&lease).await.map(drop)
+        self.renew_lease(&self.with_namespace(lease)).await.map(drop)
     }
 
     /// Reads the instances of a service.
     pub async fn instances(&self, service: &str) -> Result<InstanceList, ClientError> {
-        self.get(&service_path(service)).await
+        self.get(&self.with_namespace(service_path(service))).await
     }
 
     /// Reads the interfaces of the Dubbo registry in the directory `root`.
     pub async fn interfaces(&self, root: &str) -> Result<InterfaceList, ClientError> {
-        self.get(&format!("/v1/interfaces?root={}", encode_segment(root))).await
+        let target = format!("/v1/interfaces?root={}", encode_segment(root));
+        self.get(&self.with_namespace(target)).await
     }
 
     /// Reads the addresses of the members.
@@ -116,7 +127,7 @@ impl ApiClient {
 
     /// Reads the document at a path of the tree.
     pub async fn document(&self, path: &str) -> Result<StoredDocument, ClientError> {
-        self.get(&document_path(path)).await
+        self.get(&self.with_namespace(document_path(path))).await
     }
 
     /// Writes a document. Returns false if it does not have the `version` any more.
@@ -125,6 +136,7 @@ impl ApiClient {
             Some(version) => format!("{}?version={version}", document_path(path)),
             None => document_path(path),
         };
+        let target = self.with_namespace(target);
         match self.exchange(Method::PUT, &target, text.to_owned().into()).await {
             Err(error) if version.is_some() && error.status() == Some(StatusCode::PRECONDITION_FAILED) => Ok(false),
             written => written.map(|_| true),
@@ -133,7 +145,7 @@ impl ApiClient {
 
     /// Removes a document.
     pub async fn remove_document(&self, path: &str) -> Result<(), ClientError> {
-        self.delete(&document_path(path)).await
+        self.delete(&self.with_namespace(document_path(path))).await
     }
 
     /// Copies registrations of another registry.

@@ -7,15 +7,16 @@ use bytes::{Bytes, BytesMut};
 use http_body::Body;
 use http_body_util::BodyExt;
 use http_body_util::combinators::UnsyncBoxBody;
+use orana_tls::FailureCause;
 
-use super::error::{HttpError, root_cause};
+use super::error::HttpError;
 
 /// A download or a stream of events.
 pub struct ResponseBody(UnsyncBoxBody<Bytes, HttpError>);
 
 impl ResponseBody {
     pub(super) fn new(body: impl Body<Data = Bytes, Error: Error + 'static> + Send + 'static) -> ResponseBody {
-        let body = body.map_err(|error| HttpError::Closed(root_cause(&error)));
+        let body = body.map_err(|error| HttpError::Closed(FailureCause::of(&error)));
         ResponseBody(body.boxed_unsync())
     }
 

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::{Response, StatusCode, header};
+use hyper_util::client::legacy;
+use orana_tls::{FailureCause, HandshakeFailure};
 
 use crate::Problem;
 
@@ -20,10 +22,10 @@ pub enum HttpError {
     Invalid(String),
     /// The server accepts no connection, or the TLS handshake has failed.
     #[error("{0}")]
-    NotConnected(String),
+    NotConnected(FailureCause),
     /// The connection closed before the response was complete.
     #[error("{0}")]
-    Closed(String),
+    Closed(FailureCause),
     /// The response took too long.
     #[error("no response within {0:?}")]
     TimedOut(Duration),
@@ -75,20 +77,23 @@ impl HttpError {
     }
 }
 
-impl From<reqwest::Error> for HttpError {
-    fn from(error: reqwest::Error) -> HttpError {
-        let error = error.without_url();
-        let cause = root_cause(&error);
-        if error.is_builder() {
-            HttpError::Invalid(cause)
-        } else if error.is_connect() && error.is_timeout() {
-            HttpError::NotConnected("the connection attempt timed out".to_owned())
-        } else if error.is_connect() {
-            HttpError::NotConnected(cause)
-        } else {
-            HttpError::Closed(cause)
+impl From<legacy::Error> for HttpError {
+    fn from(error: legacy::Error) -> HttpError {
+        let mut cause = FailureCause::of(&error);
+        if error.is_connect() {
+            return HttpError::NotConnected(cause);
         }
+        if find_source(&error).is_some_and(hyper::Error::is_parse) {
+            cause.kind = HandshakeFailure::OtherProtocol;
+        }
+        HttpError::Closed(cause)
     }
+}
+
+/// The first error of this type among the sources of `error`.
+pub(super) fn find_source<'e, E: Error + 'static>(error: &'e (dyn Error + 'static)) -> Option<&'e E> {
+    let mut sources = std::iter::successors(error.source(), |&error| error.source());
+    sources.find_map(|source| source.downcast_ref())
 }
 
 impl ClientError {

@@ -3,17 +3,23 @@
 //! Redirections are not followed and proxies of the environment are not used, so that credentials reach only
 //! the server that the user has named.
 
-use std::error::Error;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response};
+use http::uri::Scheme;
+use http::{HeaderValue, Request, Response, Uri, header};
+use http_body_util::Full;
+use hyper_util::client::legacy::{self, Client};
+use hyper_util::client::proxy::matcher::{Intercept, Matcher};
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use orana_core::Secret;
 use orana_tls::TlsClient;
 
 use super::body::ResponseBody;
-use super::error::HttpError;
+use super::connector::Connector;
+use super::error::{HttpError, find_source};
 
 /// The `User-Agent` of all requests.
 pub const USER_AGENT: &str = concat!("orana/", env!("CARGO_PKG_VERSION"));
@@ -40,6 +46,8 @@ pub struct HttpSettings {
     pub tls: Option<TlsClient>,
     /// How requests share connections.
     pub connections: ConnectionMode,
+    /// The URL of an HTTP proxy for all requests. It can contain a password.
+    pub proxy: Option<Secret>,
 }
 
 /// How requests share connections.
@@ -61,8 +69,15 @@ pub enum ConnectionMode {
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     /// If the client could not be built, each request reports the reason.
-    client: Result<reqwest::Client, HttpError>,
+    pool: Result<ConnectionPool, HttpError>,
     settings: HttpSettings,
+}
+
+#[derive(Clone, Debug)]
+struct ConnectionPool {
+    client: Client<Connector, Full<Bytes>>,
+    /// For a proxy that sees the requests. A tunnel has its own.
+    proxy_authorization: Option<HeaderValue>,
 }
 
 impl HttpSettings {
@@ -74,6 +89,7 @@ impl HttpSettings {
             max_response_bytes,
             tls: None,
             connections: ConnectionMode::Pooled,
+            proxy: None,
         }
     }
 }
@@ -82,18 +98,30 @@ impl HttpClient {
     /// Creates a client. The first request opens a connection.
     pub fn new(settings: HttpSettings) -> HttpClient {
         HttpClient {
-            client: build(reqwest::Client::builder().no_gzip(), &settings),
+            pool: ConnectionPool::new(&settings),
             settings,
         }
     }
 
-    /// Creates a client that asks for responses in gzip. The limit of size applies after decompression.
+    /// As [`HttpClient::send`], but asks for a response in gzip. The limit of size also applies after decompression.
+    ///
+    /// # Errors
+    /// As [`HttpClient::send`].
     #[cfg(feature = "gzip")]
-    pub fn with_gzip(settings: HttpSettings) -> HttpClient {
-        HttpClient {
-            client: build(reqwest::Client::builder().gzip(true), &settings),
-            settings,
+    pub async fn send_accepting_gzip(&self, mut request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let gzip = HeaderValue::from_static("gzip");
+        request.headers_mut().insert(header::ACCEPT_ENCODING, gzip.clone());
+        let (mut head, body) = self.send(request).await?.into_parts();
+        let is_compressed = head.headers.get(header::CONTENT_ENCODING) == Some(&gzip);
+        if is_compressed {
+            head.headers.remove(header::CONTENT_ENCODING);
         }
+        if body.is_empty() || !is_compressed {
+            return Ok(Response::from_parts(head, body));
+        }
+        let limit = self.settings.max_response_bytes;
+        let decoded = tokio::task::spawn_blocking(move || decompress(&body, limit)).await;
+        Ok(Response::from_parts(head, decoded.map_err(HttpError::invalid)??))
     }
 
     /// The settings with which the client was created.
@@ -123,18 +151,53 @@ impl HttpClient {
     }
 
     /// Returns as soon as the head of the response has arrived. The caller limits time and size.
-    pub(super) async fn open(&self, request: Request<Bytes>) -> Result<Response<ResponseBody>, HttpError> {
-        let client = self.client.as_ref().map_err(HttpError::clone)?;
-        check_path(request.uri().path())?;
+    pub(super) async fn open(&self, mut request: Request<Bytes>) -> Result<Response<ResponseBody>, HttpError> {
+        let pool = self.pool.as_ref().map_err(HttpError::clone)?;
+        check_uri(request.uri())?;
+        let is_plain = request.uri().scheme() == Some(&Scheme::HTTP);
+        let headers = request.headers_mut();
+        for (name, default) in [(header::USER_AGENT, USER_AGENT), (header::ACCEPT, "*/*")] {
+            headers.entry(name).or_insert(HeaderValue::from_static(default));
+        }
+        if let Some(credentials) = pool.proxy_authorization.clone().filter(|_| is_plain) {
+            headers.insert(header::PROXY_AUTHORIZATION, credentials);
+        }
         let mut connections = 1;
         loop {
-            match client.execute(request.clone().try_into()?).await {
-                Ok(response) => return Ok(Response::<reqwest::Body>::from(response).map(ResponseBody::new)),
+            match pool.client.request(request.clone().map(Full::new)).await {
+                Ok(response) => return Ok(response.map(ResponseBody::new)),
                 // Such an error lacks the reason, for example that the server requires a client certificate.
-                Err(error) if was_never_sent(&error) && connections < MAX_CONNECTIONS => connections += 1,
+                Err(error) if was_never_processed(&error) && connections < MAX_CONNECTIONS => connections += 1,
                 Err(error) => return Err(error.into()),
             }
         }
+    }
+}
+
+impl ConnectionPool {
+    fn new(settings: &HttpSettings) -> Result<ConnectionPool, HttpError> {
+        let tls = match &settings.tls {
+            Some(tls) => tls.clone(),
+            None => TlsClient::without_ca_certificates().map_err(HttpError::invalid)?,
+        };
+        let proxy = settings.proxy.as_ref().map(parse_proxy).transpose()?;
+        let proxy_authorization = proxy.as_ref().and_then(Intercept::basic_auth).cloned();
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder.timer(TokioTimer::new()).pool_timer(TokioTimer::new());
+        match settings.connections {
+            ConnectionMode::OnePerRequest => builder.pool_max_idle_per_host(0),
+            ConnectionMode::Pooled => builder.pool_idle_timeout(IDLE_TIMEOUT),
+            ConnectionMode::Multiplexed { ping_interval } => builder
+                .http2_only(true)
+                .pool_idle_timeout(None)
+                .http2_keep_alive_interval(ping_interval)
+                .http2_keep_alive_timeout(ping_interval),
+        };
+        let timeout = settings.connect_timeout;
+        Ok(ConnectionPool {
+            client: builder.build(Connector { tls, proxy, timeout }),
+            proxy_authorization,
+        })
     }
 }
 
@@ -147,35 +210,53 @@ pub fn basic_authorization(user: &str, password: &str) -> HeaderValue {
     value
 }
 
-fn was_never_sent(error: &reqwest::Error) -> bool {
-    let mut causes = std::iter::successors(error.source(), |&error| error.source());
-    causes.any(|cause| cause.downcast_ref().is_some_and(hyper::Error::is_canceled))
+/// Whether the request was not written, or the server says that it has not looked at it (RFC 9113, section 8.7).
+fn was_never_processed(error: &legacy::Error) -> bool {
+    let is_refusal = |error: &h2::Error| match error.reason() {
+        Some(h2::Reason::NO_ERROR) => error.is_remote() && error.is_go_away(),
+        Some(h2::Reason::REFUSED_STREAM) => error.is_remote() && error.is_reset(),
+        _ => false,
+    };
+    find_source(error).is_some_and(hyper::Error::is_canceled) || find_source(error).is_some_and(is_refusal)
 }
 
-fn build(builder: reqwest::ClientBuilder, settings: &HttpSettings) -> Result<reqwest::Client, HttpError> {
-    let tls = match &settings.tls {
-        Some(tls) => tls.clone(),
-        None => TlsClient::without_ca_certificates().map_err(|error| HttpError::Invalid(error.to_string()))?,
-    };
-    let builder = builder
-        .tls_backend_preconfigured(tls.to_config())
-        .user_agent(USER_AGENT)
-        .redirect(reqwest::redirect::Policy::none())
-        .no_proxy()
-        .connect_timeout(settings.connect_timeout);
-    let builder = match settings.connections {
-        ConnectionMode::OnePerRequest => builder.http1_only().pool_max_idle_per_host(0),
-        ConnectionMode::Pooled => builder.http1_only().pool_idle_timeout(IDLE_TIMEOUT),
-        ConnectionMode::Multiplexed { ping_interval } => builder
-            .http2_prior_knowledge()
-            .pool_idle_timeout(None)
-            .http2_keep_alive_interval(ping_interval)
-            .http2_keep_alive_timeout(ping_interval),
-    };
-    Ok(builder.build()?)
+fn parse_proxy(url: &Secret) -> Result<Intercept, HttpError> {
+    let matcher = Matcher::builder().all(url.expose()).build();
+    let proxy = matcher.intercept(&Uri::from_static("http://server"));
+    proxy
+        .filter(|proxy| is_http(proxy.uri()))
+        .ok_or_else(|| HttpError::invalid("the proxy is not an `http://` or `https://` URL"))
 }
 
-/// A URL resolves the segments `.` and `..`, also if they are escaped. The request would then change another
+#[cfg(feature = "gzip")]
+fn decompress(body: &[u8], max_bytes: usize) -> Result<Bytes, HttpError> {
+    use std::io::Read;
+
+    let mut decoder = flate2::read::GzDecoder::new(body).take((max_bytes as u64).saturating_add(1));
+    let mut content = Vec::new();
+    match decoder.read_to_end(&mut content) {
+        Ok(bytes) if bytes > max_bytes => Err(HttpError::TooLong(max_bytes)),
+        Ok(_) => Ok(content.into()),
+        Err(error) => Err(HttpError::Closed(orana_tls::FailureCause::other(error.to_string()))),
+    }
+}
+
+fn is_http(uri: &Uri) -> bool {
+    matches!(uri.scheme_str(), Some("http" | "https")) && uri.host().is_some_and(|host| !host.is_empty())
+}
+
+fn check_uri(uri: &Uri) -> Result<(), HttpError> {
+    let authority = uri.authority().map_or("", |authority| authority.as_str());
+    let port = authority.rsplit_once(':').map(|(_, port)| port);
+    // `Uri` takes an invalid port for none, and the request would go to the default port.
+    let has_invalid_port = uri.port().is_none() && port.is_some_and(|port| !port.contains([']', '@']));
+    if !is_http(uri) || has_invalid_port {
+        return Err(HttpError::invalid("expected `http://HOST:PORT` or `https://HOST:PORT`"));
+    }
+    check_path(uri.path())
+}
+
+/// A proxy resolves the segments `.` and `..`, also if they are escaped. The request would then change another
 /// thing than the one that it names.
 fn check_path(path: &str) -> Result<(), HttpError> {
     let is_relative = |segment: &str| matches!(&*segment.to_ascii_lowercase().replace("%2e", "."), "." | "..");
@@ -249,6 +330,34 @@ mod tests {
         let request = scripted_server(&["HTTP/1.1 302 Found\r\nLocation: /b\r\nContent-Length: 0\r\n\r\n", OK]).await;
         let response = client(5, ConnectionMode::Pooled).send(request).await;
         assert_eq!(response.unwrap().status(), 302);
+    }
+
+    #[tokio::test]
+    async fn a_proxy_gets_the_whole_url_or_a_tunnel_request_with_its_credentials() {
+        for (url, expected) in [
+            ("http://hooks.example/a", "GET http://hooks.example/a HTTP/1.1"),
+            ("https://hooks.example/a", "CONNECT hooks.example:443 HTTP/1.1"),
+        ] {
+            let proxy = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let client = HttpClient::new(HttpSettings {
+                proxy: Some(format!("http://me:pw@{}", proxy.local_addr().unwrap()).into()),
+                ..HttpSettings::new(MAX_WAIT, 5)
+            });
+            let read_head = async {
+                let (mut stream, _) = proxy.accept().await.unwrap();
+                let mut head = String::new();
+                while !head.ends_with("\r\n\r\n") {
+                    head.push(stream.read_u8().await.unwrap().into());
+                }
+                head
+            };
+            let request = Request::get(url).body(Bytes::new()).unwrap();
+            let head = tokio::select! {
+                head = read_head => head,
+                response = client.send(request) => panic!("{response:?}"),
+            };
+            assert!(head.starts_with(expected) && head.contains("Basic bWU6cHc="), "{head}");
+        }
     }
 
     #[tokio::test]

@@ -18,7 +18,7 @@ pub struct ConfigListener {
     /// Its connection.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: SocketAddr,
-    /// The address that a Nacos client has reported for itself, which a canary release selects. It differs from that
+    /// The address that a Nacos or HTTP client has reported for itself, which a canary release selects. It differs from that
     /// of the connection behind a proxy. `null` for clients that cannot get a canary release.
     pub reported_address: Option<String>,
     /// The labels of a Nacos client, as `KEY=VALUE`.
@@ -26,6 +26,9 @@ pub struct ConfigListener {
     pub labels: Vec<String>,
     /// Whether it has the latest content that is meant for it.
     pub current: bool,
+    /// Why it has rejected that content, in its own words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<String>,
     /// Whether that is the content of the canary release.
     #[serde(default)]
     pub canary: bool,

@@ -13,9 +13,10 @@ mod truncate;
 use serde::{Deserialize, Serialize};
 
 pub use self::subjects::{
-    AuditedAccount, AuditedInstance, AuditedService, ConfigName, DrainId, LoginMethod, RuleTemplateKind, SitePolicy,
-    UndoneChange,
+    AuditedAccount, AuditedInstance, AuditedProblem, AuditedService, ConfigName, DrainId, LoginMethod, RolloutStep,
+    RoutingChange, RoutingChangeKind, RuleTemplateKind, SitePolicy, UndoneChange,
 };
+pub use self::truncate::MAX_LIST_ITEMS;
 
 /// What an audit log entry records. In JSON, it is an object whose only key is the name of the event.
 // The log and snapshots encode variants and fields by position, so add new variants at the end.
@@ -223,6 +224,60 @@ pub enum AuditEvent {
         /// The path or name in the request. For display only.
         resource: String,
     },
+    /// A client changed rule URLs, such as `override://` and `route://`, or the mappings of interfaces.
+    RoutingChanged {
+        /// The first 32 changes, starting with those of rules.
+        changes: Vec<RoutingChange>,
+        /// The number of all changes.
+        count: u64,
+    },
+    /// A group of an identity provider got role bindings.
+    GroupAdded(AuditedAccount),
+    /// The role bindings of a group were changed.
+    GroupUpdated(AuditedAccount),
+    /// The role bindings of a group were removed.
+    GroupRemoved(AuditedAccount),
+    /// A problem was muted.
+    ProblemMuted(AuditedProblem),
+    /// The mute of a problem, or the retirement of its service, was ended.
+    ProblemUnmuted(AuditedProblem),
+    /// A service that was shut down on purpose no longer counts as down.
+    ServiceRetired(AuditedService),
+    /// A webhook target was created.
+    WebhookAdded {
+        /// The name of the target.
+        name: String,
+    },
+    /// A webhook target was deleted.
+    WebhookRemoved {
+        /// The name of the target.
+        name: String,
+    },
+    /// A staged rollout took a step other than its completion.
+    RolloutChanged {
+        /// The config.
+        config: ConfigName,
+        /// What happened.
+        step: RolloutStep,
+    },
+    /// A staged rollout published its content to all clients.
+    RolloutCompleted(ConfigName),
+    /// The default rollout policy of a namespace was set or deleted.
+    RolloutPolicyChanged {
+        /// The ID of the namespace.
+        namespace: String,
+        /// Whether it was deleted.
+        deleted: bool,
+    },
+    /// A readiness gate was set or deleted.
+    GateChanged {
+        /// The ID of the namespace.
+        namespace: String,
+        /// The name of the service, unless the gate is that of the whole namespace.
+        service: Option<String>,
+        /// Whether it was deleted.
+        deleted: bool,
+    },
 }
 
 /// The part of the audit log that stores an event. Each has its own size limit, so that a flood of events in one
@@ -231,6 +286,8 @@ pub enum AuditEvent {
 pub enum AuditCategory {
     /// Operations on configurations, rules, services, namespaces and sites.
     Change,
+    /// Changes to the mappings of interfaces. A large deployment or a migration causes thousands of them.
+    Mapping,
     /// Operations that only administrators can perform.
     Administration,
     /// Changes to ZooKeeper ACLs.
@@ -292,6 +349,13 @@ impl AuditEvent {
             | Self::SiteRemoved { .. }
             | Self::FollowerForgotten { .. }
             | Self::SitePolicySet { .. }
+            | Self::ProblemMuted(_)
+            | Self::ProblemUnmuted(_)
+            | Self::ServiceRetired(_)
+            | Self::RolloutChanged { .. }
+            | Self::RolloutCompleted(_)
+            | Self::RolloutPolicyChanged { .. }
+            | Self::GateChanged { .. }
             | Self::MetadataCopied { .. } => AuditCategory::Change,
             Self::SetupCompleted(_)
             | Self::UserAdded(_)
@@ -300,10 +364,19 @@ impl AuditEvent {
             | Self::ServiceAccountAdded(_)
             | Self::ServiceAccountUpdated(_)
             | Self::ServiceAccountRemoved(_)
+            | Self::GroupAdded(_)
+            | Self::GroupUpdated(_)
+            | Self::GroupRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
+            | Self::WebhookAdded { .. }
+            | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }
             | Self::StatsImported { .. } => AuditCategory::Administration,
+            Self::RoutingChanged { changes, .. } if changes.iter().all(|change| change.kind.is_mapping()) => {
+                AuditCategory::Mapping
+            }
+            Self::RoutingChanged { .. } => AuditCategory::Change,
             Self::AclSet { .. } => AuditCategory::Acl,
             Self::LoggedIn { .. } | Self::PasswordChanged(_) => AuditCategory::Login,
             Self::LoginFailed { .. } => AuditCategory::FailedLogin,
@@ -333,11 +406,16 @@ impl AuditEvent {
             | Self::RuleDisabled(_)
             | Self::ChangeUndone(_)
             | Self::ChangeReverted(_)
+            | Self::RolloutCompleted(_)
             | Self::MetadataCopied { .. } => Some(UndoAction::RestoreVersions),
             Self::DrainStarted(drain) => Some(UndoAction::EndDrain(drain)),
             Self::ConfigsExported { .. }
+            | Self::RoutingChanged { .. }
             | Self::CanaryStarted(_)
             | Self::CanaryStopped(_)
+            | Self::RolloutChanged { .. }
+            | Self::RolloutPolicyChanged { .. }
+            | Self::GateChanged { .. }
             | Self::RevertFailed { .. }
             | Self::DrainEnded(_)
             | Self::DrainDenied(_)
@@ -349,6 +427,9 @@ impl AuditEvent {
             | Self::MethodCalled { .. }
             | Self::ServiceUpdated(_)
             | Self::ServiceRemoved(_)
+            | Self::ServiceRetired(_)
+            | Self::ProblemMuted(_)
+            | Self::ProblemUnmuted(_)
             | Self::SuspectsReleased { .. }
             | Self::NamespaceCreated { .. }
             | Self::NamespaceUpdated { .. }
@@ -368,9 +449,14 @@ impl AuditEvent {
             | Self::ServiceAccountAdded(_)
             | Self::ServiceAccountUpdated(_)
             | Self::ServiceAccountRemoved(_)
+            | Self::GroupAdded(_)
+            | Self::GroupUpdated(_)
+            | Self::GroupRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }
+            | Self::WebhookAdded { .. }
+            | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }
             | Self::StatsImported { .. }
             | Self::RequestDenied { .. } => None,
@@ -383,10 +469,14 @@ impl AuditEvent {
             Self::ConfigsExported { namespace }
             | Self::NamespaceCreated { namespace }
             | Self::NamespaceUpdated { namespace }
+            | Self::RolloutPolicyChanged { namespace, .. }
+            | Self::GateChanged { namespace, .. }
             | Self::NamespaceDeleted { namespace } => Some(namespace),
-            Self::CanaryStarted(config) | Self::CanaryStopped(config) | Self::CanaryPromoted(config) => {
-                Some(&config.namespace)
-            }
+            Self::RolloutChanged { config, .. }
+            | Self::RolloutCompleted(config)
+            | Self::CanaryStarted(config)
+            | Self::CanaryStopped(config)
+            | Self::CanaryPromoted(config) => Some(&config.namespace),
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => {
                 drain.namespace.as_deref()
             }
@@ -396,12 +486,16 @@ impl AuditEvent {
             | Self::InstanceDisabled(instance)
             | Self::InstanceUpdated(instance)
             | Self::MethodCalled { instance, .. } => Some(&instance.service.namespace),
-            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) => Some(&service.namespace),
+            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) | Self::ServiceRetired(service) => {
+                Some(&service.namespace)
+            }
+            Self::ProblemMuted(problem) | Self::ProblemUnmuted(problem) => problem.namespace.as_deref(),
             Self::SuspectsReleased { service, namespace } => match service {
                 Some(service) => Some(&service.namespace),
                 None => namespace.as_deref(),
             },
             Self::SitePolicySet { services, .. } => services.first().map(|service| service.namespace.as_str()),
+            Self::RoutingChanged { changes, .. } => changes.first().map(|change| change.namespace.as_str()),
             // The versions that these events wrote determine their namespaces.
             Self::ConfigPublished(_)
             | Self::ConfigsDeleted(_)
@@ -433,9 +527,14 @@ impl AuditEvent {
             | Self::ServiceAccountAdded(_)
             | Self::ServiceAccountUpdated(_)
             | Self::ServiceAccountRemoved(_)
+            | Self::GroupAdded(_)
+            | Self::GroupUpdated(_)
+            | Self::GroupRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }
+            | Self::WebhookAdded { .. }
+            | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }
             | Self::StatsImported { .. }
             | Self::RequestDenied { .. } => None,
@@ -447,6 +546,14 @@ impl AuditEvent {
         match self {
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => Some(drain),
             _ => None,
+        }
+    }
+
+    /// Returns the rule URLs and mappings that this event lists.
+    pub fn routing_changes(&self) -> &[RoutingChange] {
+        match self {
+            Self::RoutingChanged { changes, .. } => changes,
+            _ => &[],
         }
     }
 

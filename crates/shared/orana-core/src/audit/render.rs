@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use super::{AuditEvent, AuditedService, ConfigName, SitePolicy};
+use super::{AuditEvent, AuditedService, ConfigName, RoutingChange, SitePolicy};
 
 impl AuditEvent {
     /// Returns a short verb phrase, such as `drain` or `add user`.
@@ -19,6 +19,12 @@ impl AuditEvent {
             Self::CanaryStarted(_) => "canary release",
             Self::CanaryStopped(_) => "end canary release",
             Self::CanaryPromoted(_) => "promote canary release",
+            Self::RolloutChanged { step, .. } => step.action(),
+            Self::RolloutCompleted(_) => "complete rollout",
+            Self::RolloutPolicyChanged { deleted: false, .. } => "set rollout policy",
+            Self::RolloutPolicyChanged { deleted: true, .. } => "delete rollout policy",
+            Self::GateChanged { deleted: false, .. } => "set readiness gate",
+            Self::GateChanged { deleted: true, .. } => "delete readiness gate",
             Self::RuleEnabled(_) => "enable rule",
             Self::RuleDisabled(_) => "disable rule",
             Self::ChangeUndone(_) => "undo",
@@ -33,6 +39,11 @@ impl AuditEvent {
             Self::MethodCalled { .. } => "call",
             Self::ServiceUpdated(_) => "change service",
             Self::ServiceRemoved(_) => "remove service",
+            Self::ServiceRetired(_) => "retire service",
+            Self::ProblemMuted(_) => "mute problem",
+            Self::ProblemUnmuted(_) => "unmute problem",
+            Self::WebhookAdded { .. } => "add webhook",
+            Self::WebhookRemoved { .. } => "remove webhook",
             Self::SuspectsReleased { .. } => "release suspects",
             Self::NamespaceCreated { .. } => "create namespace",
             Self::NamespaceUpdated { .. } => "change namespace",
@@ -51,6 +62,9 @@ impl AuditEvent {
             Self::ServiceAccountAdded(_) => "add service account",
             Self::ServiceAccountUpdated(_) => "change service account",
             Self::ServiceAccountRemoved(_) => "remove service account",
+            Self::GroupAdded(_) => "add group",
+            Self::GroupUpdated(_) => "change group",
+            Self::GroupRemoved(_) => "remove group",
             Self::TokenAdded(_) => "add token",
             Self::TokenRemoved(_) => "remove token",
             Self::AclSet { .. } => "set ACL",
@@ -63,6 +77,10 @@ impl AuditEvent {
                 SitePolicy::Local => "site policy local",
             },
             Self::RequestDenied { operation, .. } => operation,
+            Self::RoutingChanged { changes, .. } => match &changes[..] {
+                [first, rest @ ..] if rest.iter().all(|change| change.kind == first.kind) => first.kind.action(),
+                _ => "change routing",
+            },
         }
     }
 
@@ -74,20 +92,32 @@ impl AuditEvent {
             | Self::ConfigRestored(config)
             | Self::RuleEnabled(config)
             | Self::RuleDisabled(config) => config.data_id.clone(),
-            Self::CanaryStarted(config) | Self::CanaryStopped(config) | Self::CanaryPromoted(config) => {
+            Self::RolloutChanged { config, .. }
+            | Self::RolloutCompleted(config)
+            | Self::CanaryStarted(config)
+            | Self::CanaryStopped(config)
+            | Self::CanaryPromoted(config) => {
                 format!("{}/{}/{}", config.namespace, config.group, config.data_id)
             }
             Self::ConfigsExported { namespace }
             | Self::NamespaceCreated { namespace }
             | Self::NamespaceUpdated { namespace }
+            | Self::RolloutPolicyChanged { namespace, .. }
             | Self::NamespaceDeleted { namespace } => namespace.clone(),
+            Self::GateChanged { namespace, service, .. } => service.as_ref().unwrap_or(namespace).clone(),
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => drain.to_string(),
             Self::InstanceAdded(instance)
             | Self::InstanceRemoved(instance)
             | Self::InstanceEnabled(instance)
             | Self::InstanceDisabled(instance)
             | Self::InstanceUpdated(instance) => format!("{} of {}", instance.address, instance.service.id),
-            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) => service.id.clone(),
+            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) | Self::ServiceRetired(service) => {
+                service.id.clone()
+            }
+            Self::ProblemMuted(problem) | Self::ProblemUnmuted(problem) => {
+                format!("{} ({})", problem.subject, problem.kind)
+            }
+            Self::WebhookAdded { name } | Self::WebhookRemoved { name } => name.clone(),
             Self::SiteAdded { site }
             | Self::SiteUpdated { site }
             | Self::SiteRemoved { site }
@@ -100,6 +130,9 @@ impl AuditEvent {
             | Self::ServiceAccountAdded(account)
             | Self::ServiceAccountUpdated(account)
             | Self::ServiceAccountRemoved(account)
+            | Self::GroupAdded(account)
+            | Self::GroupUpdated(account)
+            | Self::GroupRemoved(account)
             | Self::TokenAdded(account)
             | Self::TokenRemoved(account) => format!("{} ({})", account.name, account.role),
             Self::ConfigsDeleted(configs) => join_data_ids(configs),
@@ -127,6 +160,7 @@ impl AuditEvent {
             Self::BackupStarted { revision } => format!("up to revision {revision}"),
             Self::StatsImported { source } => source.clone(),
             Self::RequestDenied { resource, .. } => resource.clone(),
+            Self::RoutingChanged { changes, count } => join_routing_changes(changes, *count),
         }
     }
 }
@@ -145,4 +179,13 @@ fn join_data_ids(configs: &[ConfigName]) -> String {
 fn join_service_ids(services: &[AuditedService]) -> String {
     let ids: Vec<&str> = services.iter().map(|service| service.id.as_str()).collect();
     ids.join(", ")
+}
+
+fn join_routing_changes(changes: &[RoutingChange], count: u64) -> String {
+    let describe = |change: &RoutingChange| format!("{} of {}", change.value, change.interface);
+    let listed = Vec::from_iter(changes.iter().map(describe)).join(", ");
+    match count.saturating_sub(changes.len() as u64) {
+        0 => listed,
+        omitted => format!("{listed} and {omitted} more"),
+    }
 }

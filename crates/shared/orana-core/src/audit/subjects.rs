@@ -16,6 +16,42 @@ pub struct ConfigName {
     pub data_id: String,
 }
 
+/// A step of a staged rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RolloutStep {
+    /// The first canary got the new content.
+    Started,
+    /// The next stage began.
+    Advanced,
+    /// An operator or the server paused it.
+    Paused,
+    /// An operator resumed it.
+    Resumed,
+    /// An operator took the new content back.
+    Aborted,
+    /// The server took the new content back, because canaries failed.
+    RolledBack,
+    /// Another change of the config ended it.
+    Superseded,
+}
+
+impl RolloutStep {
+    /// A short verb phrase, such as `pause rollout`.
+    pub fn action(self) -> &'static str {
+        match self {
+            Self::Started => "start rollout",
+            Self::Advanced => "advance rollout",
+            Self::Paused => "pause rollout",
+            Self::Resumed => "resume rollout",
+            Self::Aborted => "abort rollout",
+            Self::RolledBack => "roll back rollout",
+            Self::Superseded => "end rollout",
+        }
+    }
+}
+
 /// A service in an audit event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -36,6 +72,18 @@ pub struct AuditedInstance {
     pub service: AuditedService,
     /// The address, as `HOST:PORT`.
     pub address: String,
+}
+
+/// A problem in an audit event.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct AuditedProblem {
+    /// Its kind, such as `no_provider`.
+    pub kind: String,
+    /// The service, config, client or member that has the problem.
+    pub subject: String,
+    /// The ID of the namespace, if the problem is limited to one.
+    pub namespace: Option<String>,
 }
 
 /// A user or token in an audit event.
@@ -81,6 +129,12 @@ pub enum LoginMethod {
     Certificate,
     /// ZooKeeper's SASL mechanism DIGEST-MD5.
     DigestMd5,
+    /// OpenID Connect.
+    Oidc,
+    /// A password that an LDAP directory has checked.
+    Ldap,
+    /// A personal token was generated from a single sign-on session.
+    PersonalToken,
 }
 
 /// What an operator wants.
@@ -138,6 +192,9 @@ impl fmt::Display for LoginMethod {
             Self::Token => "token",
             Self::Certificate => "certificate",
             Self::DigestMd5 => "DIGEST-MD5",
+            Self::Oidc => "OIDC",
+            Self::Ldap => "LDAP",
+            Self::PersonalToken => "new personal token",
         })
     }
 }
@@ -198,5 +255,56 @@ impl fmt::Display for RuleTemplateKind {
 impl fmt::Display for SitePolicy {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.serialize(formatter)
+    }
+}
+
+/// A change to a rule URL or to the mapping from an interface to its applications.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RoutingChange {
+    /// What happened.
+    pub kind: RoutingChangeKind,
+    /// The ID of the namespace.
+    pub namespace: String,
+    /// The directory of the rule, such as `/dubbo/a.B/routers`, or the node of the mapping.
+    pub path: String,
+    /// The Dubbo interface.
+    pub interface: String,
+    /// The rule URL with its secrets masked, or the name of the application. For a rule that is registered as an
+    /// instance, the name of that instance.
+    pub value: String,
+    /// Whether an ACL kept anonymous clients from reading it. Only administrators see such a change.
+    pub protected: bool,
+}
+
+/// What happened to a rule URL or a mapping.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RoutingChangeKind {
+    /// A rule such as `override://` or `route://` was registered.
+    RuleAdded,
+    /// Such a rule was deleted, or its session ended.
+    RuleRemoved,
+    /// An application was added to the mapping of an interface.
+    MappingAdded,
+    /// An application was removed from the mapping of an interface.
+    MappingRemoved,
+}
+
+impl RoutingChangeKind {
+    /// Whether it concerns a mapping, which Dubbo providers write by themselves.
+    pub fn is_mapping(self) -> bool {
+        matches!(self, Self::MappingAdded | Self::MappingRemoved)
+    }
+
+    /// A short verb phrase, such as `add rule URL`.
+    pub fn action(self) -> &'static str {
+        match self {
+            Self::RuleAdded => "add rule URL",
+            Self::RuleRemoved => "remove rule URL",
+            Self::MappingAdded => "add mapping",
+            Self::MappingRemoved => "remove mapping",
+        }
     }
 }

@@ -1,9 +1,10 @@
 //! Bounds the size of an event. Clients choose most of its names, and a ZooKeeper path alone can be a megabyte long.
 
-use super::{AuditEvent, AuditedInstance, AuditedService, ConfigName};
+use super::{AuditEvent, AuditedInstance, AuditedService, ConfigName, RoutingChange};
 
 const MAX_TEXT_BYTES: usize = 1024;
-const MAX_LIST_ITEMS: usize = 32;
+/// The number of items that an event keeps of each list.
+pub const MAX_LIST_ITEMS: usize = 32;
 
 impl AuditEvent {
     /// Cuts each string to 1,024 bytes followed by an ellipsis, and each list to its first 32 items.
@@ -15,6 +16,8 @@ impl AuditEvent {
             | Self::CanaryStarted(config)
             | Self::CanaryStopped(config)
             | Self::CanaryPromoted(config)
+            | Self::RolloutChanged { config, .. }
+            | Self::RolloutCompleted(config)
             | Self::RuleEnabled(config)
             | Self::RuleDisabled(config) => truncate_config(config),
             Self::ConfigNodeWritten { path }
@@ -34,7 +37,19 @@ impl AuditEvent {
             | Self::InstanceEnabled(instance)
             | Self::InstanceDisabled(instance)
             | Self::InstanceUpdated(instance) => truncate_instance(instance),
-            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) => truncate_service(service),
+            Self::ServiceUpdated(service) | Self::ServiceRemoved(service) | Self::ServiceRetired(service) => {
+                truncate_service(service)
+            }
+            Self::ProblemMuted(problem) | Self::ProblemUnmuted(problem) => {
+                truncate_text(&mut problem.subject);
+                problem.namespace.iter_mut().for_each(truncate_text);
+            }
+            Self::RolloutPolicyChanged { namespace, .. } => truncate_text(namespace),
+            Self::GateChanged { namespace, service, .. } => {
+                truncate_text(namespace);
+                service.iter_mut().for_each(truncate_text);
+            }
+            Self::WebhookAdded { name } | Self::WebhookRemoved { name } => truncate_text(name),
             Self::SiteAdded { site }
             | Self::SiteUpdated { site }
             | Self::SiteRemoved { site }
@@ -47,6 +62,9 @@ impl AuditEvent {
             | Self::ServiceAccountAdded(account)
             | Self::ServiceAccountUpdated(account)
             | Self::ServiceAccountRemoved(account)
+            | Self::GroupAdded(account)
+            | Self::GroupUpdated(account)
+            | Self::GroupRemoved(account)
             | Self::TokenAdded(account)
             | Self::TokenRemoved(account) => {
                 truncate_text(&mut account.name);
@@ -83,6 +101,7 @@ impl AuditEvent {
                 truncate_text(operation);
                 truncate_text(resource);
             }
+            Self::RoutingChanged { changes, .. } => truncate_list(changes, truncate_routing_change),
             Self::RevertFailed { .. } | Self::BackupStarted { .. } => {}
         }
     }
@@ -116,4 +135,11 @@ fn truncate_service(service: &mut AuditedService) {
 fn truncate_instance(instance: &mut AuditedInstance) {
     truncate_service(&mut instance.service);
     truncate_text(&mut instance.address);
+}
+
+fn truncate_routing_change(change: &mut RoutingChange) {
+    truncate_text(&mut change.namespace);
+    truncate_text(&mut change.path);
+    truncate_text(&mut change.interface);
+    truncate_text(&mut change.value);
 }

@@ -1,83 +1,85 @@
 //! Keeps the secrets of an address out of messages, also if the address cannot be parsed.
 
-use std::borrow::Cow;
-
 use crate::is_secret_name;
 
 /// Printed in place of a secret.
 pub(super) const MASK: &str = "***";
 
 /// Masks the users, passwords and secret parameters in one or more addresses as a user has written them. The text
-/// may be invalid, so this masks too much rather than too little.
+/// may be invalid, and a password that lacks its percent-encoding can contain any character. So this masks everything
+/// before the last `@`, and everything after the name of a secret parameter.
 ///
 /// ```
-/// let text = orana_core::mask_credentials("nacos://me:pw@h:port?password=pw&group=a");
-/// assert_eq!(text, "nacos://***@h:port?password=***&group=a");
+/// let text = orana_core::mask_credentials("nacos://me:pw@h:port?group=a&password=pw");
+/// assert_eq!(text, "nacos://***@h:port?group=a&password=***");
 /// ```
 pub fn mask_credentials(text: &str) -> String {
-    let text = mask_parameters(text);
-    // A password that lacks its percent-encoding can contain any character, so only the next scheme ends an address.
-    let addresses: Vec<_> = text.split("://").map(mask_user).collect();
-    addresses.join("://")
+    let is_scheme = |name: &str| {
+        name.chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "+-.".contains(letter))
+    };
+    let scheme_end = text.split_once("://").filter(|(name, _)| is_scheme(name));
+    let (scheme, rest) = text.split_at(scheme_end.map_or(0, |(name, _)| name.len() + "://".len()));
+    let (visible, secret) = rest.split_at(secret_start(rest).unwrap_or(rest.len()));
+    // What looks like a secret parameter may then be a part of `user:password@`.
+    if secret.contains('@') && visible.contains(':') {
+        return format!("{scheme}{MASK}");
+    }
+    let secret = if secret.is_empty() { "" } else { MASK };
+    match visible.rsplit_once('@') {
+        Some((_, host)) => format!("{scheme}{MASK}@{host}{secret}"),
+        None => format!("{scheme}{visible}{secret}"),
+    }
 }
 
-fn mask_parameters(text: &str) -> String {
-    let mut masked = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('=') {
-        masked.push_str(before);
-        masked.push('=');
-        rest = after;
-        let key = before.rsplit(['/', '?', '&', ';', '|', ',']).next().unwrap_or(before);
-        // With a colon, this is the start of `user:password@`, and the `@` must stay for the next step.
-        if is_secret_name(key) && !key.contains(':') {
-            masked.push_str(MASK);
-            let end = after.find(['&', ';', '|']).unwrap_or(after.len());
-            rest = after.split_at(end).1;
-        }
-    }
-    masked.push_str(rest);
-    masked
-}
-
-/// Masks all before the last `@`.
-fn mask_user(address: &str) -> Cow<'_, str> {
-    match address.rsplit_once('@') {
-        Some((_, host)) => Cow::Owned(format!("{MASK}@{host}")),
-        None => Cow::Borrowed(address),
-    }
+/// Where the value of the first secret parameter begins.
+fn secret_start(text: &str) -> Option<usize> {
+    let mut ends = text.match_indices('=').map(|(position, _)| position);
+    let is_secret = |end: &usize| {
+        let before = text.split_at(*end).0;
+        is_secret_name(
+            before
+                .rsplit(['/', '?', '&', ';', '|', ',', '='])
+                .next()
+                .unwrap_or(before),
+        )
+    };
+    ends.find(is_secret).map(|end| end + 1)
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
-    fn an_address_keeps_all_but_its_secrets() {
+    fn an_address_keeps_what_cannot_be_a_part_of_a_secret() {
         for (text, expected) in [
             ("10.0.0.1:2181", "10.0.0.1:2181"),
             ("zookeeper://h:2181?a=b", "zookeeper://h:2181?a=b"),
-            ("nacos://h?accessKey=tell&a=b", "nacos://h?accessKey=***&a=b"),
+            ("me:te/ll@h:2181", "***@h:2181"),
+            ("nacos://h?a=b&accessKey=tell&c=d", "nacos://h?a=b&accessKey=***"),
             ("nacos://h?password=t@e/l?l,=", "nacos://h?password=***"),
-            ("nacos://h?accessToken=tell&sk=tell", "nacos://h?accessToken=***&sk=***"),
             ("orana://h:x?api-token=tell", "orana://h:x?api-token=***"),
-            (
-                "zookeeper://me:tell@h:2181?backup=h2:2181&password=tell;nacos://you:tell@g",
-                "zookeeper://***@h:2181?backup=h2:2181&password=***;nacos://***@g",
-            ),
+            ("zookeeper://me:tell@h:2181;nacos://you:tell@g", "zookeeper://***@g"),
         ] {
             assert_eq!(mask_credentials(text), expected);
         }
     }
 
-    #[test]
-    fn no_part_of_a_password_without_percent_encoding_is_shown() {
-        for password in [
-            "te/ll", "te?ll", "te&ll", "te,ll", "te;ll", "te|ll", "te#ll", "te/ll==", "t@e/ll", "secret==",
-        ] {
-            for scheme in ["zookeeper://", ""] {
-                let address = format!("{scheme}me:{password}@h:2181");
-                assert_eq!(mask_credentials(&address), format!("{scheme}***@h:2181"));
+    proptest! {
+        #[test]
+        fn no_part_of_a_password_is_shown(password in "(Q|://|/password=|[/?&,;|#@=:]){1,8}") {
+            for address in [
+                format!("zookeeper://me:{password}@h:2181"),
+                format!("me:{password}@h:2181"),
+                format!("nacos://h:1?password={password}"),
+                format!("nacos://h?password={password}&a=b"),
+            ] {
+                prop_assume!(!address.starts_with("me://"));
+                let masked = mask_credentials(&address);
+                prop_assert!(!masked.contains('Q'), "{address}: {masked}");
             }
         }
     }

@@ -71,8 +71,7 @@ impl RequestSender<'_> {
             true => None,
             false => Some(self.pending.insert(budget.started, budget.deadline)?),
         };
-        // A request is sent at once if no other is likely to follow. The program may exit after a one-way
-        // call.
+        // A request is sent at once if no other is likely to follow. The process may exit after a one-way call.
         let is_only_request = match &pending {
             Some(pending) => pending.is_only_request,
             None => self.pending.count() == 0,

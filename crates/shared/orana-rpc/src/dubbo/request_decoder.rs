@@ -124,7 +124,7 @@ impl RequestRejection {
     pub(super) fn send(&self, header: &FrameHeader, writer: &FrameWriter) {
         if header.needs_response() {
             let put = |out: &mut _| put_error(header.id, self.status, &self.text, out);
-            // A closed connection needs no answer.
+            // A closed connection needs no response.
             let _ = writer.write(FlushMode::Deferred, put);
         }
     }

@@ -472,7 +472,7 @@ impl Future for ServerConnection {
             return this.linger(cx);
         }
         if full && !is_congested(&handle) {
-            // The consumer has read responses. No other event continues the reading.
+            // The consumer has read some responses. No other event would resume reading.
             cx.waker().wake_by_ref();
         }
         while this.timer.as_mut().poll(cx).is_ready() {
@@ -509,7 +509,7 @@ impl Future for ServerConnection {
                 IdleAction::Ignore => {}
                 IdleAction::Ping => {
                     this.heartbeats_sent = this.heartbeats_sent.saturating_add(1);
-                    // The answer is read like any other data.
+                    // The response is read like any other data.
                     let _ = handle.writer.write(FlushMode::Now, |out| put_heartbeat(0, out));
                 }
                 IdleAction::Close => {

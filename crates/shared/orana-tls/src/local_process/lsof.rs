@@ -5,7 +5,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-/// The answer decides about rights, so `PATH` must not choose the program.
+/// The answer decides about permissions, so `PATH` must not choose the program.
 const PROGRAM: &str = if cfg!(target_os = "macos") {
     "/usr/sbin/lsof"
 } else {

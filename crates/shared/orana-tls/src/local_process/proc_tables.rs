@@ -37,7 +37,7 @@ fn find_owner(table: &str, from: SocketAddr, to: SocketAddr) -> Option<&str> {
     })
 }
 
-/// An address as in the tables: numbers of four bytes in the order of the processor. The table for IPv6 has
+/// An address as in the tables: numbers of four bytes in the order of the CPU. The table for IPv6 has
 /// the longer notation of IPv4 addresses.
 fn kernel_notations(address: SocketAddr) -> Vec<String> {
     let octets = match address.ip().to_canonical() {

@@ -1,4 +1,4 @@
-//! Governance rules: parses the texts that Dubbo's consoles and users write into the types of
+//! Governance rules: parses the documents that Dubbo's consoles and users write into the types of
 //! [`orana_core::rule`].
 //!
 //! ```text
@@ -6,9 +6,9 @@
 //!   registry URL ────────────────────────────────▶ url ─────────────────────────────────────▶ UrlRule
 //! ```
 //!
-//! The parser accepts the same texts as Dubbo 3.3; `docs/internals/protocols/rules.md` lists the differences. It
-//! terminates for any input and its memory use is bounded. An error contains the line. Rules are
-//! applied in `orana-routing`.
+//! The parser accepts the same input as Dubbo 3.3; `docs/internals/protocols/rules.md` lists the differences. It
+//! terminates for any input, and its memory use is bounded. Errors include the line. Rules are applied in
+//! `orana-routing`.
 
 mod clauses;
 mod condition;

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The gateway of docs/guides/spring-cloud-alibaba.md, which reads its routes from the config center. -->
+<!-- The gateway of docs/guides/import-nacos-project.md, which reads its routes from the config center. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>org.orana.interop</groupId>

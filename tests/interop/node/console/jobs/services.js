@@ -37,7 +37,7 @@ module.exports = {
     await operator.open(/StockService/, operator.main.locator('.graph'));
     assert.ok(operator.page.url().endsWith('@dev'));
   },
-  async 'learn why a consumer has no provider, and mend it'(operator, shop) {
+  async 'learn why a consumer has no provider, and fix it'(operator, shop) {
     await operator.go('Services');
     assert.match(await operator.main.locator('tbody tr').first().innerText(), /StockService[^]*Blocked by a rule/);
     await operator.open('StockService');

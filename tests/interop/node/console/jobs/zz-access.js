@@ -1,4 +1,4 @@
-// Users and tokens. The first administrator ends the rights of anonymous operators, so these jobs run last.
+// Users and tokens. The first administrator ends the permissions of anonymous operators, so these jobs run last.
 
 const assert = require('node:assert/strict');
 

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::settings::EurekaSettings;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_hint::{demands_tls, with_tls_hint};
+use crate::backend::tls_hint::{demands_tls, describe_http_error};
 use crate::error::RegistryErrorKind;
 
 /// Sends requests with the headers of Eureka.
@@ -120,7 +120,10 @@ impl EurekaHttpClient {
             EurekaFailure::new(RegistryErrorKind::Invalid, reason)
         })?;
         let client = self.client()?;
-        let response = client.send(request).await.map_err(|error| self.failure(error))?;
+        let response = client
+            .send_accepting_gzip(request)
+            .await
+            .map_err(|error| self.failure(error))?;
         if let Some(reason) = demands_tls(&response) {
             return Err(EurekaFailure::new(RegistryErrorKind::Unreachable, reason));
         }
@@ -141,7 +144,7 @@ impl EurekaHttpClient {
         }
         let tls = self.settings.tls.as_ref().map(TlsClient::load).transpose();
         let tls = tls.map_err(|error| EurekaFailure::new(RegistryErrorKind::Unreachable, error.to_string()))?;
-        let client = HttpClient::with_gzip(HttpSettings {
+        let client = HttpClient::new(HttpSettings {
             tls,
             ..HttpSettings::new(self.settings.server_timeout, self.settings.max_response_bytes)
         });
@@ -150,9 +153,9 @@ impl EurekaHttpClient {
 
     /// Describes a failed request, and drops a client whose certificates may be the cause.
     fn failure(&self, error: HttpError) -> EurekaFailure {
-        let mut failure = EurekaFailure::from(error);
+        let mut failure = EurekaFailure::from(error.clone());
         if failure.kind == RegistryErrorKind::Unreachable {
-            failure.reason = with_tls_hint(&failure.reason, self.settings.tls.as_ref());
+            failure.reason = describe_http_error(&error, self.settings.tls.is_some());
             if self.settings.tls.is_some() {
                 *self.client.lock() = None;
             }

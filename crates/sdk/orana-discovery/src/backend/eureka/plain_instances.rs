@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::stream::{self, StreamExt};
 use orana_core::{BoxFuture, ServiceUrl};
@@ -18,16 +18,23 @@ use super::http::EurekaFailure;
 use super::layout::InstanceKey;
 use super::settings::EurekaSettings;
 use crate::backend::ConnectionStatus;
+use crate::backend::reconnect_loop::with_jitter;
 use crate::discovery::spring_metadata::{self, ZONE_KEY};
 use crate::discovery::{InstanceList, InstanceStore, InstanceStream, NameStream};
 use crate::error::{RegistryError, RegistryErrorKind};
+
+/// Eureka has no sessions, so there is one epoch.
+const CONNECTED: ConnectionStatus = ConnectionStatus::Connected { epoch: 1 };
+/// How often an unreachable registry is tried, unless it is read more often anyway.
+const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The servers of one registry.
 pub(crate) struct EurekaInstances {
     settings: Arc<EurekaSettings>,
     api: Arc<EurekaApi>,
-    /// Eureka has no sessions, so there is one epoch.
+    /// A failed request sets it to disconnected, and the probe back.
     status: watch::Sender<ConnectionStatus>,
+    _probe: JoinSet<()>,
     /// The task that renews the lease of each registered instance.
     renewals: Mutex<BTreeMap<AppInstanceKey, JoinSet<()>>>,
 }
@@ -35,10 +42,16 @@ pub(crate) struct EurekaInstances {
 impl EurekaInstances {
     pub(crate) fn connect(url: &ServiceUrl) -> Result<EurekaInstances, RegistryError> {
         let settings = Arc::new(EurekaSettings::from_url(url)?);
+        let api = Arc::new(EurekaApi::new(Arc::clone(&settings)));
+        let status = watch::Sender::new(ConnectionStatus::Connecting);
+        let mut probe = JoinSet::new();
+        let interval = PROBE_INTERVAL.min(settings.fetch_interval);
+        probe.spawn(probe_while_disconnected(Arc::clone(&api), status.clone(), interval));
         Ok(EurekaInstances {
-            api: Arc::new(EurekaApi::new(Arc::clone(&settings))),
+            api,
             settings,
-            status: watch::Sender::new(ConnectionStatus::Connected { epoch: 1 }),
+            status,
+            _probe: probe,
             renewals: Mutex::default(),
         })
     }
@@ -69,6 +82,7 @@ impl EurekaInstances {
     }
 
     fn error(&self, service: &str, failure: EurekaFailure) -> RegistryError {
+        report_failure(&self.status, &failure);
         self.settings.error(failure.kind, failure.reason).with_path(service)
     }
 }
@@ -85,6 +99,7 @@ impl InstanceStore for EurekaInstances {
                 self.settings.renewal_interval,
                 JoinSet::new(),
             );
+            let status = self.status.clone();
             task.spawn(async move {
                 loop {
                     sleep(interval).await;
@@ -96,6 +111,7 @@ impl InstanceStore for EurekaInstances {
                         renewed => renewed.map(drop),
                     };
                     if let Err(failure) = renewed {
+                        report_failure(&status, &failure);
                         tracing::warn!(
                             instance = record.instance_id,
                             reason = failure.reason,
@@ -122,19 +138,29 @@ impl InstanceStore for EurekaInstances {
 
     fn watch<'a>(&'a self, service: &'a str) -> BoxFuture<'a, Result<InstanceStream, RegistryError>> {
         Box::pin(async move {
-            let first = fetch(&self.api, service)
-                .await
-                .map_err(|failure| self.error(service, failure))?;
+            let mut poller = ListPoller {
+                api: Arc::clone(&self.api),
+                status: self.status.clone(),
+                service: service.to_owned(),
+                had_instances: false,
+            };
+            let first = poller.fetch().await.map_err(|failure| self.error(service, failure))?;
             let interval = self.settings.fetch_interval;
-            let later = stream::unfold(
-                (Arc::clone(&self.api), service.to_owned()),
-                move |(api, service)| async move {
+            let later = stream::unfold(poller, move |mut poller| async move {
+                loop {
                     sleep(interval).await;
-                    Some((fetch(&api, &service).await.ok()?, (api, service)))
-                },
-            );
+                    match poller.fetch().await {
+                        Ok(list) => return Some((list, poller)),
+                        Err(failure) => report_failure(&poller.status, &failure),
+                    }
+                }
+            });
             Ok(stream::iter([first]).chain(later).boxed())
         })
+    }
+
+    fn recovery_time(&self) -> Option<Duration> {
+        Some(self.settings.recovery_time())
     }
 
     fn watch_applications(&self) -> BoxFuture<'_, Result<NameStream, RegistryError>> {
@@ -160,10 +186,63 @@ impl InstanceStore for EurekaInstances {
     }
 }
 
+/// A rejection is an answer, and leaves the status as it is.
+fn report_failure(status: &watch::Sender<ConnectionStatus>, failure: &EurekaFailure) {
+    if !matches!(failure.kind, RegistryErrorKind::Rejected | RegistryErrorKind::Invalid) {
+        let reason = failure.reason.as_str().into();
+        status.send_replace(ConnectionStatus::Disconnected { reason });
+    }
+}
+
+/// Asks for an instance that does not exist, which is the cheapest request that all servers answer.
+async fn probe_while_disconnected(api: Arc<EurekaApi>, status: watch::Sender<ConnectionStatus>, interval: Duration) {
+    let unknown = AppInstanceKey {
+        app: "ORANA".into(),
+        id: "probe".into(),
+    };
+    let mut changes = status.subscribe();
+    loop {
+        match api.fetch_instance(&unknown).await {
+            Err(failure) if failure.kind != RegistryErrorKind::Rejected => report_failure(&status, &failure),
+            _ => drop(status.send_replace(CONNECTED)),
+        }
+        // This task has a sender, so the channel stays open.
+        let _ = changes.wait_for(|status| !status.is_connected()).await;
+        sleep(with_jitter(interval)).await;
+    }
+}
+
+/// Reads the list of one service.
+struct ListPoller {
+    api: Arc<EurekaApi>,
+    status: watch::Sender<ConnectionStatus>,
+    service: String,
+    had_instances: bool,
+}
+
+impl ListPoller {
+    async fn fetch(&mut self) -> Result<Arc<InstanceList>, EurekaFailure> {
+        let instances = self.api.fetch_application(&self.service).await?.instances;
+        let data_lost = self.had_instances && instances.is_empty() && !self.has_recent_changes().await?;
+        self.had_instances = !instances.is_empty();
+        Ok(Arc::new(InstanceList {
+            data_lost,
+            ..to_list(&self.service, instances)
+        }))
+    }
+
+    /// A server lists its removals for three minutes. One that has restarted between two polls knows of none.
+    async fn has_recent_changes(&self) -> Result<bool, EurekaFailure> {
+        let is_own = |change: &InstanceInfo| change.app.eq_ignore_ascii_case(&self.service);
+        let delta = self.api.fetch_delta().await?;
+        Ok(delta.is_none_or(|delta| delta.instances.iter().any(is_own)))
+    }
+}
+
 /// The instances that are up.
-async fn fetch(api: &EurekaApi, service: &str) -> Result<Arc<InstanceList>, EurekaFailure> {
-    let instances = api.fetch_application(service).await?.instances.into_iter();
+fn to_list(service: &str, instances: Vec<InstanceInfo>) -> InstanceList {
     let up = instances
+        .into_iter()
         .filter(|instance| instance.status == InstanceStatus::Up)
         .filter_map(|instance| {
             let port = [instance.port, instance.secure_port]
@@ -175,5 +254,5 @@ async fn fetch(api: &EurekaApi, service: &str) -> Result<Arc<InstanceList>, Eure
             spring_metadata::import_tls_port(&mut listed, tls_port);
             Some(listed)
         });
-    Ok(Arc::new(up.collect()))
+    up.collect()
 }

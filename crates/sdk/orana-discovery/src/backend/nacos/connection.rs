@@ -83,7 +83,7 @@ impl NacosConnection {
             Ok(check) => check,
             Err(failure) => {
                 let cause = match failure {
-                    NacosRequestError::Lost(cause) => with_hint_after_close(&cause, settings.tls.as_ref()),
+                    NacosRequestError::Lost(cause) => with_hint_after_close(&cause, settings.tls.is_some()),
                     other => other.to_string(),
                 };
                 let why = format!("{server} does not respond over gRPC: {cause}");

@@ -9,7 +9,7 @@ use orana_api::client::{HttpClient, HttpSettings};
 
 use super::settings::NacosSettings;
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_hint::{demands_tls, with_tls_hint};
+use crate::backend::tls_hint::{demands_tls, describe_http_error};
 
 /// The maximum size of a response.
 const MAX_RESPONSE_BYTES: usize = 64 * 1024;
@@ -47,7 +47,7 @@ pub(super) async fn send(
         ..HttpSettings::new(REQUEST_TIMEOUT, MAX_RESPONSE_BYTES)
     });
     let response = client.send(request).await;
-    let response = response.map_err(|error| with_tls_hint(&error.to_string(), settings.tls.as_ref()))?;
+    let response = response.map_err(|error| describe_http_error(&error, settings.tls.is_some()))?;
     match demands_tls(&response) {
         Some(reason) => Err(reason),
         None => Ok(response),

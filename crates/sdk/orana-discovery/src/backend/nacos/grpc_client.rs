@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http::Uri;
 use http::uri::PathAndQuery;
+use orana_tls::FailureCause;
 use orana_wire::nacos::{MAX_MESSAGE_BYTES, NacosRequest, Payload, ResponseError, decode_response, encode_request};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -59,16 +60,16 @@ impl NacosGrpcClient {
             host: server.host.clone(),
             port: settings.grpc_port(server),
         };
-        let cannot_connect = |cause: &str| {
-            let cause = with_tls_hint(cause, settings.tls.as_ref());
+        let cannot_connect = |cause: FailureCause| {
+            let cause = with_tls_hint(&cause, settings.tls.is_some());
             format!("cannot connect to {at} (gRPC): {cause}")
         };
-        let origin = Uri::try_from(settings.origin(&at)).map_err(|error| cannot_connect(&error.to_string()))?;
+        let origin = Uri::try_from(settings.origin(&at)).map_err(|error| cannot_connect(FailureCause::of(&error)))?;
         let opening = Box::pin(Http2Connection::open(settings, &at));
         let connection = match timeout(CONNECT_TIMEOUT, opening).await {
             Ok(Ok(connection)) => connection,
-            Ok(Err(error)) => return Err(cannot_connect(&error.to_string())),
-            Err(_) => return Err(cannot_connect("timeout")),
+            Ok(Err(error)) => return Err(cannot_connect(FailureCause::of(&error))),
+            Err(_) => return Err(cannot_connect(FailureCause::other("timeout"))),
         };
         Ok(NacosGrpcClient {
             grpc: Arc::new(Grpc::with_origin(connection, origin).max_decoding_message_size(MAX_MESSAGE_BYTES)),

@@ -53,8 +53,9 @@ impl ApiConnection {
             max_response_bytes: MAX_RESPONSE_BYTES,
             tls,
             connections: ConnectionMode::Multiplexed { ping_interval },
+            proxy: None,
         };
-        let mut api = ApiClient::new(format!("{scheme}://{server}"), http);
+        let mut api = ApiClient::new(format!("{scheme}://{server}"), http).in_namespace(&settings.namespace);
         if let Some(authorization) = &settings.authorization {
             api = api.with_header(header::AUTHORIZATION, authorization.clone());
         }
@@ -77,6 +78,10 @@ impl RequestFailure {
 
     fn is_unavailable(&self) -> bool {
         self.status == Some(StatusCode::SERVICE_UNAVAILABLE)
+    }
+
+    pub(super) fn is_forbidden(&self) -> bool {
+        self.status == Some(StatusCode::FORBIDDEN)
     }
 
     pub(super) fn is_not_found(&self) -> bool {

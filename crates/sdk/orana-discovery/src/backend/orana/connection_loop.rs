@@ -180,21 +180,23 @@ impl OranaClient {
         }
     }
 
-    /// Opens a stream for all topics. The server refuses it if a new topic is invalid; that topic is dropped.
+    /// Opens a stream for all topics. The server refuses it if one of them is invalid or forbidden. That topic is dropped,
+    /// so that it does not take the others with it.
     async fn subscribe(&self, subscriptions: &mut SessionSubscriptions) -> Result<EventStream, RequestFailure> {
-        let target = match self.lease() {
-            Some(lease) => format!("/v1/events?deltas=true&lease={lease}"),
-            None => "/v1/events?deltas=true".to_owned(),
+        let target = subscriptions.settings().events_target(self.lease());
+        let is_refusal =
+            |failure: &RequestFailure| failure.kind == RegistryErrorKind::Invalid || failure.is_forbidden();
+        let suspects = match self.open_events(&target, subscriptions.start_stream()).await {
+            // A permission can also be taken away later.
+            Err(failure) if failure.is_forbidden() => subscriptions.topics(),
+            Err(failure) if is_refusal(&failure) => subscriptions.unread_topics(),
+            opened => return opened,
         };
-        let is_invalid = |failure: &RequestFailure| failure.kind == RegistryErrorKind::Invalid;
-        let stream = self.open_events(&target, subscriptions.start_stream()).await;
-        if !stream.as_ref().is_err_and(is_invalid) {
-            return stream;
-        }
-        for topic in subscriptions.unread_topics() {
+        let without_lease = subscriptions.settings().events_target(None);
+        for topic in suspects {
             let alone = json!({ &topic: null }).to_string().into();
-            if let Err(failure) = self.open_events("/v1/events", alone).await
-                && is_invalid(&failure)
+            if let Err(failure) = self.open_events(&without_lease, alone).await
+                && is_refusal(&failure)
             {
                 subscriptions.reject(&topic, &failure);
             }
@@ -388,22 +390,25 @@ async fn serve_events(
     loop {
         let mut has_new_lease = false;
         tokio::select! {
-            event = events.next() => {
-                let applied = subscriptions.apply(&event.map_err(lost)?);
-                applied.map_err(|error| lost(format!("unexpected event: {error}")))?;
-            }
-            Some(request) = requests.recv() => {
-                subscriptions.add(request);
-                // Each new stream costs a request, so subscribers that come together share it.
-                for request in std::iter::from_fn(|| requests.try_recv().ok()).take(MAX_BATCH) {
-                    subscriptions.add(request);
-                }
-            }
-            () = client.lease.granted.notified() => has_new_lease = true,
-            _ = maintenance.tick() => subscriptions.remove_closed(),
+                   event = events.next() => {
+                       let applied = subscriptions.apply(&event.map_err(lost)?);
+                       applied.map_err(|error| lost(format!("unexpected event: {error}")))?;
+                   }
+                   Some(request) = requests.recv() => {
+                       subscriptions.add(request);
+                       // Each new stream costs a request, so subscribers that come together share it.
+                       for request in std::iter::from_fn(|| requests.try_recv().ok()).take(MAX_BATCH) {
+                           subscriptions.add(request);
+                       }
+                   }
+                   () = client.lease.granted.notified() => has_new_lease = true,
+                   _ = maintenance.tick() => {
+        subscriptions.remove_closed();
+        subscriptions.review_rejections();
         }
+               }
         subscriptions.notify();
-        if has_new_lease || subscriptions.has_new_topics() {
+        if has_new_lease || subscriptions.needs_new_stream() {
             events = client.subscribe(subscriptions).await?;
         }
     }

@@ -54,6 +54,8 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
             "dubbo",
             "root node of all services, as ZooKeeper clients see it",
         ),
+        parameter("namespace", "public", "ID of the namespace"),
+        parameter("password", "", "password of the user, or without a user a token"),
         parameter(
             "session",
             "15000 ms",
@@ -63,6 +65,7 @@ pub(crate) const DESCRIPTION: BackendDescription = BackendDescription {
         TLS_PARAMETERS[1],
         TLS_PARAMETERS[2],
         TLS_PARAMETERS[3],
+        parameter("username", "", "user or service account"),
     ],
 };
 

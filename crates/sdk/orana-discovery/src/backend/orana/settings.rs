@@ -1,12 +1,13 @@
 //! Settings of a connection, read from the URL of a registry.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::header::HeaderValue;
 use orana_api::client::basic_authorization;
-use orana_core::ServiceUrl;
 use orana_core::registry::tree;
+use orana_core::{NamespaceId, ServiceUrl, percent};
 use orana_tls::TlsClientFiles;
 
 use super::connection::RequestFailure;
@@ -24,6 +25,11 @@ pub(crate) struct OranaSettings {
     pub(crate) address: Arc<str>,
     /// The parent of all interfaces: `/dubbo`.
     pub(crate) root: Arc<str>,
+    pub(crate) namespace: NamespaceId,
+    /// The name under which operators see the client.
+    pub(super) application: Option<String>,
+    /// The address by which canary releases select the client; `None` for that of its connection.
+    pub(super) client_address: Option<IpAddr>,
     /// The period of the lease.
     pub(crate) session_timeout: Duration,
     /// The timeout of a request.
@@ -54,7 +60,13 @@ impl OranaSettings {
             Some(basic_authorization(&user, &password))
         };
         authorization.iter_mut().for_each(|value| value.set_sensitive(true));
+        let namespace = NamespaceId::parse(parameters.text("namespace"));
+        let client_address = parameters.get("client-address").map(str::parse).transpose();
         Ok(OranaSettings {
+            namespace: namespace.map_err(|error| parameters.invalid(format!("invalid `namespace`: {error}")))?,
+            application: parameters.get("application").map(str::to_owned),
+            client_address: client_address
+                .map_err(|_| parameters.invalid("invalid `client-address`: expected an IP address"))?,
             authorization,
             root: format!("/{group}").into(),
             session_timeout: parameters.duration("session")?,
@@ -63,6 +75,34 @@ impl OranaSettings {
             address: parameters.address,
             servers: parameters.servers,
         })
+    }
+
+    /// The parent of `config`, `mapping` and `metadata`. Outside `public`, all groups share them, as they do in Nacos.
+    pub(crate) fn document_root(&self) -> &str {
+        if self.namespace.is_public() {
+            &self.root
+        } else {
+            tree::DEFAULT_ROOT
+        }
+    }
+
+    /// The path and the query of the session's stream of events.
+    pub(super) fn events_target(&self, lease: Option<&str>) -> String {
+        let address = self.client_address.map(|address| address.to_string());
+        let parameters = [
+            (
+                "namespace",
+                Some(&*self.namespace).filter(|_| !self.namespace.is_public()),
+            ),
+            ("application", self.application.as_deref()),
+            ("address", address.as_deref()),
+            ("lease", lease),
+        ];
+        let mut target = "/v1/events?deltas=true".to_owned();
+        for (name, value) in parameters {
+            target.extend(value.map(|value| format!("&{name}={}", percent::encode(value))));
+        }
+        target
     }
 
     /// `action` is `cannot …`.

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use orana_api::instances::{InstanceList, InterfaceList};
+use orana_api::instances::{InstanceList, InterfaceList, TopicPosition};
 use orana_core::registry::tree;
 use orana_core::{ServiceUrl, UrlPool};
 
@@ -30,6 +30,11 @@ pub(crate) trait TopicListener: Send + Sync {
 
     /// Whether the subscriber has left.
     fn is_closed(&self) -> bool;
+
+    /// Why the subscriber cannot use the latest event.
+    fn rejection(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A listener, and its caller until the first event.
@@ -86,8 +91,10 @@ pub(super) struct SessionSubscriptions {
     lists: WatchList<Arc<str>, DirectoryList>,
     /// The topics of the event stream, with the revision of the last event.
     topics: BTreeMap<String, Option<i64>>,
-    /// Whether the event stream lacks a topic.
-    has_new_topics: bool,
+    /// The rejections that the server has learned with the request for the event stream.
+    reported: BTreeMap<String, TopicPosition>,
+    /// Whether the event stream lacks a topic, or `reported` is out of date.
+    needs_new_stream: bool,
     interfaces: Option<Vec<String>>,
     listeners: BTreeMap<String, Vec<WaitingListener>>,
 }
@@ -100,16 +107,48 @@ impl SessionSubscriptions {
             listeners: BTreeMap::new(),
             lists: WatchList::default(),
             topics: BTreeMap::new(),
-            has_new_topics: false,
+            reported: BTreeMap::new(),
+            needs_new_stream: false,
             interfaces: None,
         }
     }
 
     /// The body of the request for the next event stream.
     pub(super) fn start_stream(&mut self) -> Vec<u8> {
-        self.has_new_topics = false;
+        self.needs_new_stream = false;
+        self.reported = self.rejections();
+        let position = |topic, revision: &Option<i64>| {
+            let rejected = self.reported.get(topic).cloned();
+            rejected.or(revision.map(TopicPosition::Received))
+        };
+        let positions = self
+            .topics
+            .iter()
+            .map(|(topic, revision)| (topic, position(topic, revision)));
         // Texts and numbers can always be encoded.
-        serde_json::to_vec(&self.topics).unwrap_or_default()
+        serde_json::to_vec(&BTreeMap::from_iter(positions)).unwrap_or_default()
+    }
+
+    /// A rejection is a part of the request for a stream, so the next member learns it too after a failover.
+    pub(super) fn review_rejections(&mut self) {
+        self.needs_new_stream |= self.rejections() != self.reported;
+    }
+
+    fn rejections(&self) -> BTreeMap<String, TopicPosition> {
+        let rejection = |(topic, listeners): (&String, &Vec<WaitingListener>)| {
+            let rejected = listeners.iter().find_map(|(listener, _)| listener.rejection())?;
+            let revision = (*self.topics.get(topic)?)?;
+            Some((topic.clone(), TopicPosition::Rejected { revision, rejected }))
+        };
+        self.listeners.iter().filter_map(rejection).collect()
+    }
+
+    pub(super) fn settings(&self) -> &OranaSettings {
+        &self.settings
+    }
+
+    pub(super) fn topics(&self) -> Vec<String> {
+        self.topics.keys().cloned().collect()
     }
 
     /// The topics that have had no event yet.
@@ -142,15 +181,15 @@ impl SessionSubscriptions {
     }
 
     /// Whether the event stream must be replaced.
-    pub(super) fn has_new_topics(&self) -> bool {
-        self.has_new_topics
+    pub(super) fn needs_new_stream(&self) -> bool {
+        self.needs_new_stream
     }
 
     pub(super) fn add(&mut self, request: SubscribeRequest) {
         match request {
             SubscribeRequest::Query(query, sender, ready) => self.add_query(query, sender, ready),
             SubscribeRequest::Topic(topic, listener, ready) => {
-                self.has_new_topics = true;
+                self.needs_new_stream = true;
                 self.topics.insert(topic.clone(), None);
                 self.listeners.entry(topic).or_default().push((listener, Some(ready)));
             }
@@ -165,7 +204,7 @@ impl SessionSubscriptions {
             .add_subscriber(query, sender, ready, any_interface.then_some(0));
         if any_interface {
             let topic = self.interfaces_topic();
-            self.has_new_topics |= !self.topics.contains_key(&topic);
+            self.needs_new_stream |= !self.topics.contains_key(&topic);
             self.topics.entry(topic).or_default();
             return self.apply_interfaces();
         }
@@ -240,7 +279,7 @@ impl SessionSubscriptions {
     }
 
     fn apply_delta(&mut self, delta: WatchDelta<Arc<str>>) {
-        self.has_new_topics |= !delta.start.is_empty();
+        self.needs_new_stream |= !delta.start.is_empty();
         for directory in delta.start {
             self.topics.insert(service_topic(&directory), None);
         }

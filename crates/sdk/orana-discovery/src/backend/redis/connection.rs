@@ -20,7 +20,6 @@ use super::settings::{RedisSettings, RedisTopology};
 use super::subscription::RedisSubscription;
 use crate::backend::reconnect_loop::{SessionError, connect_first};
 use crate::backend::server_address::ServerAddress;
-use crate::backend::tls_hint::{with_hint_after_close, with_tls_hint};
 
 /// After an error, a connection stays unusable.
 pub(crate) struct RedisConnection {
@@ -51,8 +50,7 @@ impl RedisConnection {
         settings: &Arc<RedisSettings>,
         entrance: &ServerAddress,
     ) -> Result<(RedisConnection, ServerClock), SessionError> {
-        let opened = Box::pin(RedisConnection::open_through(settings, entrance)).await;
-        opened.map_err(|error| map_reason(error, |reason| advise(settings, reason)))
+        Box::pin(RedisConnection::open_through(settings, entrance)).await
     }
 
     async fn open_through(
@@ -226,16 +224,6 @@ fn map_reason(error: SessionError, change: impl FnOnce(&str) -> String) -> Sessi
         SessionError::Rejected(reason) => SessionError::Rejected(change(&reason)),
         SessionError::Unreachable(reason) => SessionError::Unreachable(change(&reason)),
     }
-}
-
-/// Adds what to change in the URL if TLS may be why a connection could not be opened.
-fn advise(settings: &RedisSettings, reason: &str) -> String {
-    let tls = settings.tls_files.as_ref();
-    let signs_of_close = ["closed", "reset by peer", "Broken pipe"];
-    if signs_of_close.iter().any(|words| reason.contains(words)) {
-        return with_hint_after_close(reason, tls);
-    }
-    with_tls_hint(reason, tls)
 }
 
 fn connect_error(settings: &RedisSettings, text: &str) -> SessionError {

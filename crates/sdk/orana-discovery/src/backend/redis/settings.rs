@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::{Category, ServiceUrl};
-use orana_tls::{TlsClient, TlsClientFiles};
+use orana_tls::TlsClient;
 use orana_wire::redis::category_key;
 
 use crate::backend::parameter_reader::ParameterReader;
@@ -81,8 +81,6 @@ pub(crate) struct RedisSettings {
     pub(crate) topology: RedisTopology,
     /// `None` without TLS.
     pub(super) tls: Option<TlsClient>,
-    /// The files from which `tls` was loaded.
-    pub(super) tls_files: Option<TlsClientFiles>,
     /// Time after which a registration expires if it is not renewed.
     pub(super) session_timeout: Duration,
     /// Timeout of one request.
@@ -151,7 +149,6 @@ impl RedisSettings {
             credentials,
             topology,
             tls,
-            tls_files,
             session_timeout: parameters.duration("session")?,
             request_timeout: parameters.duration("timeout")?,
             max_retry_delay: parameters.duration("reconnect.period")?,

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use orana_tls::TlsClient;
+use orana_tls::{FailureCause, HandshakeFailure, TlsClient};
 use redis::RedisResult;
 use redis::aio::AsyncStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -23,6 +23,7 @@ use tokio::time::timeout;
 use super::failure::RedisConnectionError;
 use crate::backend::reconnect_loop::SessionError;
 use crate::backend::server_address::ServerAddress;
+use crate::backend::tls_hint::{with_hint_after_close, with_tls_hint};
 
 /// The allowance in bytes.
 const MAX_REPLY_BYTES: usize = 64 * 1024 * 1024;
@@ -38,6 +39,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(super) struct LimitedSocket {
     stream: Pin<Box<dyn AsyncStream + Send + Sync>>,
     monitor: Arc<SocketMonitor>,
+    has_tls: bool,
+    has_received: bool,
 }
 
 /// The allowance of a connection, and the first reason why it has failed.
@@ -57,7 +60,12 @@ impl LimitedSocket {
         monitor: Arc<SocketMonitor>,
     ) -> Result<LimitedSocket, SessionError> {
         match timeout(CONNECT_TIMEOUT, Box::pin(open_stream(server, tls))).await {
-            Ok(stream) => stream.map(|stream| LimitedSocket { stream, monitor }),
+            Ok(stream) => stream.map(|stream| LimitedSocket {
+                stream,
+                monitor,
+                has_tls: tls.is_some(),
+                has_received: false,
+            }),
             Err(_) => Err(SessionError::Unreachable(format!(
                 "no connection {}within {CONNECT_TIMEOUT:?}",
                 if tls.is_some() { "with TLS " } else { "" }
@@ -67,7 +75,16 @@ impl LimitedSocket {
 
     /// The crate reports only that a connection has ended, so the monitor keeps the reason.
     fn record<T>(&self, result: io::Result<T>) -> io::Result<T> {
-        result.inspect_err(|error| self.monitor.fail(error.to_string()))
+        result.inspect_err(|error| self.monitor.fail(self.describe(FailureCause::of(error))))
+    }
+
+    /// Before the first reply, TLS may be why the connection has failed.
+    fn describe(&self, cause: FailureCause) -> String {
+        match cause.kind {
+            _ if self.has_received => cause.message,
+            HandshakeFailure::Closed => with_hint_after_close(&cause.message, self.has_tls),
+            _ => with_tls_hint(&cause, self.has_tls),
+        }
     }
 }
 
@@ -75,7 +92,8 @@ async fn open_stream(
     server: &ServerAddress,
     tls: Option<&TlsClient>,
 ) -> Result<Pin<Box<dyn AsyncStream + Send + Sync>>, SessionError> {
-    let unreachable = |error: io::Error| SessionError::Unreachable(error.to_string());
+    let describe = |error: io::Error| with_tls_hint(&FailureCause::of(&error), tls.is_some());
+    let unreachable = |error| SessionError::Unreachable(describe(error));
     let connected = TcpStream::connect((&*server.host, server.port)).await;
     let stream = connected.map_err(unreachable)?;
     stream.set_nodelay(true).map_err(unreachable)?;
@@ -84,9 +102,10 @@ async fn open_stream(
     };
     match tls.connect(&server.host, stream).await {
         Ok(stream) => Ok(Box::pin(stream)),
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-            Err(SessionError::Rejected(format!("the TLS handshake failed: {error}")))
-        }
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(SessionError::Rejected(format!(
+            "the TLS handshake failed: {}",
+            describe(error)
+        ))),
         Err(error) => Err(unreachable(error)),
     }
 }
@@ -97,6 +116,7 @@ impl AsyncRead for LimitedSocket {
         let result = ready!(self.stream.as_mut().poll_read(cx, buffer));
         let received = buffer.filled().get(start..).unwrap_or_default();
         let result = result.and_then(|()| self.monitor.admit(received));
+        self.has_received |= result.is_ok();
         if result.is_err() {
             buffer.set_filled(start);
         }

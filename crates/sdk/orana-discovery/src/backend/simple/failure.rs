@@ -24,12 +24,14 @@ pub(super) fn is_unknown_service(error: &RpcError) -> bool {
 }
 
 fn error_kind(error: &RpcError) -> RegistryErrorKind {
-    let rejected = error.source().is_some_and(|source| source.is::<ErrorResponse>());
+    let response = error.source().and_then(|source| source.downcast_ref::<ErrorResponse>());
+    let text = response.and_then(|response| response.text.as_deref());
     match error.code() {
         RpcErrorCode::Timeout | RpcErrorCode::TimeoutTerminate => RegistryErrorKind::TimedOut,
-        RpcErrorCode::Network if !rejected => RegistryErrorKind::Unreachable,
+        RpcErrorCode::Network if response.is_none() => RegistryErrorKind::Unreachable,
         RpcErrorCode::Forbidden | RpcErrorCode::Authorization => RegistryErrorKind::Rejected,
-        RpcErrorCode::Network if error.to_string().contains("Invalid token") => RegistryErrorKind::Rejected,
+        // Dubbo's `TokenFilter` has no status of its own.
+        RpcErrorCode::Network if text.is_some_and(|text| text.contains("Invalid token")) => RegistryErrorKind::Rejected,
         _ => RegistryErrorKind::Failed,
     }
 }

@@ -1,5 +1,4 @@
-//! The execution of a session: passes the updates of the [`NodeWatcher`]s to the [`ZooKeeperWatchList`],
-//! which makes the decisions.
+//! Runs a session: passes the updates of the [`NodeWatcher`]s to the [`ZooKeeperWatchList`], which makes the decisions.
 //!
 //! One task handles all interfaces. The watchers are streams of one set. They end with the session.
 
@@ -189,7 +188,7 @@ impl ZooKeeperSession {
                 (EventKind::NodeDeleted, None) if rest.is_empty() => {
                     self.watch_list.apply_change(node, ChildChange::ParentRemoved)
                 }
-                // Data and deeper nodes are no part of a list.
+                // Node data and deeper nodes are not part of a list.
                 _ => {}
             }
         }

@@ -166,13 +166,14 @@ fn session_error(error: &ConnectionError, tls: Option<&TlsClientFiles>, has_logi
     match error {
         ConnectionError::LoginRejected(_) | ConnectionError::LoginRequired => SessionError::Rejected(cause),
         ConnectionError::ClosedByServer if has_login => {
-            let cause = with_hint_after_close(&cause, tls);
+            let cause = with_hint_after_close(&cause, tls.is_some());
             SessionError::Unreachable(format!("{cause}; {AFTER_FAILED_LOGINS}"))
         }
         ConnectionError::ClosedByServer | ConnectionError::OtherProtocol => {
-            SessionError::Unreachable(with_hint_after_close(&cause, tls))
+            SessionError::Unreachable(with_hint_after_close(&cause, tls.is_some()))
         }
-        _ => SessionError::Unreachable(with_tls_hint(&cause, tls)),
+        ConnectionError::Io(cause) => SessionError::Unreachable(with_tls_hint(cause, tls.is_some())),
+        _ => SessionError::Unreachable(cause),
     }
 }
 

@@ -103,36 +103,6 @@ impl NacosConfigBackend {
             settings,
         })
     }
-
-    /// Stores a text if the current one is still `before`. Returns whether it was stored. Some servers store
-    /// it in any case.
-    pub(crate) async fn replace(
-        &self,
-        key: &ConfigKey,
-        before: Option<&str>,
-        text: &str,
-    ) -> Result<bool, RegistryError> {
-        let replace = async |client: NacosGrpcClient| {
-            let key = text_key::text_key(&self.settings.namespace, key);
-            let error =
-                |failure: NacosRequestError| self.settings.request_error("cannot publish", key_text(&key), &failure);
-            let (current, md5) = read_text(&client, &key).await.map_err(error)?;
-            if current.as_deref() != before {
-                return Ok(false);
-            }
-            let version = match current {
-                Some(_) => md5,
-                None => MISSING_VERSION.to_owned(),
-            };
-            let request = ConfigPublishRequest::new(key.clone(), text).replacing(&version);
-            match client.call(&request).await {
-                Ok(_) => Ok(true),
-                Err(failure) if failure.code() == Some(CONFLICT) => Ok(false),
-                Err(failure) => Err(error(failure)),
-            }
-        };
-        self.session.with_client("cannot publish", replace).await
-    }
 }
 
 impl ConfigBackend for NacosConfigBackend {
@@ -164,6 +134,35 @@ impl ConfigBackend for NacosConfigBackend {
                         .map_err(|failure| self.settings.request_error("cannot publish", key_text(&key), &failure))
                 }),
         )
+    }
+
+    /// Some servers, such as r-nacos, ignore the condition, so a write between the read and this one is lost there.
+    fn replace<'a>(
+        &'a self,
+        key: &'a ConfigKey,
+        before: Option<&'a str>,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>> {
+        let replace = async move |client: NacosGrpcClient| {
+            let key = text_key::text_key(&self.settings.namespace, key);
+            let error =
+                |failure: NacosRequestError| self.settings.request_error("cannot publish", key_text(&key), &failure);
+            let (current, md5) = read_text(&client, &key).await.map_err(error)?;
+            if current.as_deref() != before {
+                return Ok(false);
+            }
+            let version = match current {
+                Some(_) => md5,
+                None => MISSING_VERSION.to_owned(),
+            };
+            let request = ConfigPublishRequest::new(key.clone(), text).replacing(&version);
+            match client.call(&request).await {
+                Ok(_) => Ok(true),
+                Err(failure) if failure.code() == Some(CONFLICT) => Ok(false),
+                Err(failure) => Err(error(failure)),
+            }
+        };
+        Box::pin(self.session.with_client("cannot publish", replace))
     }
 
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {

@@ -11,7 +11,7 @@ use crate::suite::{ScenarioResult, TestCapability, TestLogin};
 
 #[tokio::test(start_paused = true)]
 async fn the_center_inside_the_process_keeps_the_contract() {
-    let product = Inside(MemoryConfigCenter::named("the contract of configuration centres"));
+    let product = Inside(MemoryConfigCenter::named("the contract of config centers"));
     let mut foreign = Vec::new();
     for scenario in SCENARIOS {
         match scenario.run(&product).await {

@@ -115,6 +115,23 @@ impl ConfigBackend for ZooKeeperConfigBackend {
         )
     }
 
+    fn replace<'a>(
+        &'a self,
+        key: &'a ConfigKey,
+        before: Option<&'a str>,
+        text: &'a str,
+    ) -> BoxFuture<'a, Result<bool, RegistryError>> {
+        let replace = async move |client: ZooKeeperClient| {
+            let path = node_path::node_path(&self.settings, key)?;
+            let before = before.unwrap_or_default().as_bytes();
+            match replace_node(&client, &self.settings, &path, before, text.as_bytes()).await {
+                Err(ReplyError::BadVersion | ReplyError::NodeExists | ReplyError::NoNode) => Ok(false),
+                replaced => replaced.map_err(|error| self.settings.request_error("cannot publish", &path, error)),
+            }
+        };
+        Box::pin(self.session.with_client("cannot publish", replace))
+    }
+
     fn remove<'a>(&'a self, key: &'a ConfigKey) -> BoxFuture<'a, Result<(), RegistryError>> {
         Box::pin(
             self.session
@@ -150,6 +167,27 @@ impl ConfigBackend for ZooKeeperConfigBackend {
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.session.close())
     }
+}
+
+/// Writes a node if its data is `before`. A missing node counts as empty.
+async fn replace_node(
+    client: &ZooKeeperClient,
+    settings: &ZooKeeperSettings,
+    path: &str,
+    before: &[u8],
+    data: &[u8],
+) -> Result<bool, ReplyError> {
+    match client.data(path).await {
+        Ok((present, stat)) if present == before => client.set_data(path, data, Some(stat.version)).await?,
+        Err(ReplyError::NoNode) if before.is_empty() => {
+            let options = settings.persistent_node();
+            client.create_parents(path, options.access).await?;
+            client.create(path, data, options).await?;
+        }
+        Ok(_) => return Ok(false),
+        Err(error) => return Err(error),
+    }
+    Ok(true)
 }
 
 /// Writes a node and creates it if necessary, including its parents. Idempotent. Returns `false` if

@@ -51,6 +51,7 @@ impl InstanceNodes {
             skipped.add(|| format!("{}/{name}: {reason}", self.path));
         }
         InstanceList {
+            data_lost: false,
             instances: self.children.values().flatten().cloned().collect(),
             skipped,
         }

@@ -1,5 +1,5 @@
 //! Attributes that Orana adds to Dubbo's: limits, circuit breakers, retry budgets. They become the
-//! parameters documented in `docs/guides/governance.md`.
+//! parameters documented in `docs/reference/sdk-routing.md`.
 
 use crate::config::attribute::{Attribute, flag, integer, text};
 

@@ -1,12 +1,14 @@
-//! The reviews that create, change and remove users and service accounts.
+//! The reviews that create, change and remove users, groups and service accounts.
 
 use askama::Template;
 use orana_api::accounts::{
     AddServiceAccount, AddUser, ChangeServiceAccount, ChangeUser, ListServiceAccounts, ListUsers, NewToken,
     RemoveServiceAccount, RemoveUser, RevokeToken, Role, RoleBinding, RotateToken,
 };
+use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup};
 use orana_api::{MAX_PAGE_SIZE, Problem, ProblemCode, message};
 
+use super::known_scopes::known_scopes;
 use super::{AccessTab, head, may_manage_accounts};
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult, Review};
@@ -25,6 +27,8 @@ const DEFAULT_LIFETIME: &str = "90d";
 enum AccountForm {
     NewUser,
     StoredUser,
+    NewGroup,
+    StoredGroup,
     NewServiceAccount,
     StoredServiceAccount,
 }
@@ -44,6 +48,7 @@ struct AccountTemplate<'a> {
     request: &'a PageRequest,
     form: AccountForm,
     account: &'a AccountFields,
+    known_scopes: &'a [String],
 }
 
 #[derive(Template)]
@@ -93,7 +98,7 @@ fn posted_account(request: &PageRequest) -> ApiResult<AccountFields> {
     })
 }
 
-fn review(
+async fn review(
     request: &PageRequest,
     form: AccountForm,
     account: &AccountFields,
@@ -102,6 +107,8 @@ fn review(
     let (title, confirm) = match form {
         AccountForm::NewUser => (request.say("access-new-user"), request.say("access-create-user")),
         AccountForm::StoredUser => (request.say("access-change-user"), request.say("access-save-user")),
+        AccountForm::NewGroup => (request.say("access-new-group"), request.say("access-create-group")),
+        AccountForm::StoredGroup => (request.say("access-change-group"), request.say("access-save-group")),
         AccountForm::NewServiceAccount => (
             request.say("access-new-service-account"),
             request.say("access-create-service-account"),
@@ -111,19 +118,20 @@ fn review(
             request.say("access-save-service-account"),
         ),
     };
-    let tab = if form.is_of_user() {
-        AccessTab::Users
-    } else {
-        AccessTab::ServiceAccounts
-    };
+    let known_scopes = &known_scopes(request).await?;
     let review = Review {
         title: title.with("name", &account.name).html(),
         concerns_server: true,
-        body: Html::of(&AccountTemplate { request, form, account }),
+        body: Html::of(&AccountTemplate {
+            request,
+            form,
+            account,
+            known_scopes,
+        }),
         problem,
         asks_reason: true,
         confirm: Some(confirm.html()),
-        back: tab.link(request),
+        back: form.tab().link(request),
         ..Review::default()
     };
     review.show(request)
@@ -133,11 +141,11 @@ pub(super) async fn add_user(request: &PageRequest) -> PageResult {
     check_role(request)?;
     let account = posted_account(request)?;
     if !request.is_confirmed() {
-        return review(request, AccountForm::NewUser, &account, None);
+        return review(request, AccountForm::NewUser, &account, None).await;
     }
     let user = AddUser {
         name: account.name.clone(),
-        password: request.value("password").to_owned(),
+        password: request.value("password").into(),
         role: None,
         scopes: None,
         bindings: Some(account.bindings.clone()),
@@ -147,7 +155,7 @@ pub(super) async fn add_user(request: &PageRequest) -> PageResult {
     };
     match request.call_quietly(&user).await {
         Ok(_) => PageResponse::redirect(AccessTab::Users.link(request)),
-        Err(problem) => review(request, AccountForm::NewUser, &account, Some(problem)),
+        Err(problem) => review(request, AccountForm::NewUser, &account, Some(problem)).await,
     }
 }
 
@@ -169,7 +177,7 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
             digest_md5: stored.digest_md5,
             by_certificate: stored.by_certificate,
         };
-        return review(request, AccountForm::StoredUser, &account, None);
+        return review(request, AccountForm::StoredUser, &account, None).await;
     }
     let account = AccountFields {
         name: name.to_owned(),
@@ -177,7 +185,7 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
     };
     let change = ChangeUser {
         name: name.to_owned(),
-        password: request.text("password"),
+        password: request.text("password").map(Into::into),
         role: None,
         scopes: None,
         bindings: Some(account.bindings.clone()),
@@ -187,7 +195,56 @@ pub(super) async fn change_user(request: &PageRequest, name: &str) -> PageResult
     };
     match request.call_quietly(&change).await {
         Ok(_) => PageResponse::redirect(AccessTab::Users.link(request)),
-        Err(problem) => review(request, AccountForm::StoredUser, &account, Some(problem)),
+        Err(problem) => review(request, AccountForm::StoredUser, &account, Some(problem)).await,
+    }
+}
+
+pub(super) async fn add_group(request: &PageRequest) -> PageResult {
+    check_role(request)?;
+    let group = posted_account(request)?;
+    if !request.is_confirmed() {
+        return review(request, AccountForm::NewGroup, &group, None).await;
+    }
+    let addition = AddGroup {
+        name: group.name.clone(),
+        bindings: Some(group.bindings.clone()),
+        reason: request.text("reason"),
+        ..AddGroup::default()
+    };
+    match request.call(&addition).await {
+        Ok(_) => PageResponse::redirect(AccessTab::Groups.link(request)),
+        Err(problem) => review(request, AccountForm::NewGroup, &group, Some(problem)).await,
+    }
+}
+
+pub(super) async fn change_group(request: &PageRequest, name: &str) -> PageResult {
+    check_role(request)?;
+    let mut group = AccountFields {
+        name: name.to_owned(),
+        ..posted_account(request)?
+    };
+    if !request.is_confirmed() {
+        let query = ListGroups {
+            q: Some(name.to_owned()),
+            size: Some(MAX_PAGE_SIZE),
+            ..ListGroups::default()
+        };
+        let groups = request.call_quietly(&query).await?.groups;
+        let Some(stored) = groups.into_iter().find(|stored| stored.name == name) else {
+            return PageResponse::not_found();
+        };
+        group.bindings = stored.bindings;
+        return review(request, AccountForm::StoredGroup, &group, None).await;
+    }
+    let change = ChangeGroup {
+        name: name.to_owned(),
+        bindings: Some(group.bindings.clone()),
+        reason: request.text("reason"),
+        ..ChangeGroup::default()
+    };
+    match request.call(&change).await {
+        Ok(_) => PageResponse::redirect(AccessTab::Groups.link(request)),
+        Err(problem) => review(request, AccountForm::StoredGroup, &group, Some(problem)).await,
     }
 }
 
@@ -195,7 +252,7 @@ pub(super) async fn add_service_account(request: &PageRequest) -> PageResult {
     check_role(request)?;
     let account = posted_account(request)?;
     if !request.is_confirmed() {
-        return review(request, AccountForm::NewServiceAccount, &account, None);
+        return review(request, AccountForm::NewServiceAccount, &account, None).await;
     }
     let addition = AddServiceAccount {
         name: account.name.clone(),
@@ -206,7 +263,7 @@ pub(super) async fn add_service_account(request: &PageRequest) -> PageResult {
     };
     match request.call(&addition).await {
         Ok(token) => show_token(request, &token),
-        Err(problem) => review(request, AccountForm::NewServiceAccount, &account, Some(problem)),
+        Err(problem) => review(request, AccountForm::NewServiceAccount, &account, Some(problem)).await,
     }
 }
 
@@ -236,7 +293,7 @@ pub(super) async fn change_service_account(request: &PageRequest, name: &str) ->
             return PageResponse::not_found();
         };
         account.bindings = stored.bindings;
-        return review(request, AccountForm::StoredServiceAccount, &account, None);
+        return review(request, AccountForm::StoredServiceAccount, &account, None).await;
     }
     let change = ChangeServiceAccount {
         name: name.to_owned(),
@@ -246,7 +303,7 @@ pub(super) async fn change_service_account(request: &PageRequest, name: &str) ->
     };
     match request.call(&change).await {
         Ok(_) => PageResponse::redirect(AccessTab::ServiceAccounts.link(request)),
-        Err(problem) => review(request, AccountForm::StoredServiceAccount, &account, Some(problem)),
+        Err(problem) => review(request, AccountForm::StoredServiceAccount, &account, Some(problem)).await,
     }
 }
 
@@ -311,30 +368,35 @@ pub(super) async fn revoke_token(request: &PageRequest, name: &str, id: &str) ->
     review.show(request)
 }
 
-/// Removes a user or a service account.
+/// Removes a user, a group or a service account.
 pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) -> PageResult {
     check_role(request)?;
     let mut problem = None;
     if request.is_confirmed() {
         let name = name.to_owned();
         let reason = request.text("reason");
-        let removed = if tab == AccessTab::Users {
-            request.call(&RemoveUser { name, reason }).await.map(drop)
-        } else {
-            request.call(&RemoveServiceAccount { name, reason }).await.map(drop)
+        let removed = match tab {
+            AccessTab::Users => request.call(&RemoveUser { name, reason }).await.map(drop),
+            AccessTab::Groups => request.call(&RemoveGroup { name, reason }).await.map(drop),
+            _ => request.call(&RemoveServiceAccount { name, reason }).await.map(drop),
         };
         match removed {
             Ok(()) => return PageResponse::redirect(tab.link(request)),
             Err(rejection) => problem = Some(rejection),
         }
     }
+    // Only the name of a single sign-on user has a colon.
+    let effect = match tab {
+        AccessTab::Users if name.contains(':') => request.say("access-remove-effect-sso-user"),
+        _ => request.label("access-remove-effect", tab.name()),
+    };
     let review = Review {
         title: request
             .label("access-remove-title", tab.name())
             .with("name", name)
             .html(),
         concerns_server: true,
-        subtitle: request.label("access-remove-effect", tab.name()).html(),
+        subtitle: effect.html(),
         problem,
         asks_reason: true,
         confirm: Some(request.label("access-remove", tab.name()).html()),
@@ -346,8 +408,12 @@ pub(super) async fn remove(request: &PageRequest, tab: AccessTab, name: &str) ->
 }
 
 impl AccountForm {
-    fn is_of_user(self) -> bool {
-        matches!(self, AccountForm::NewUser | AccountForm::StoredUser)
+    fn tab(self) -> AccessTab {
+        match self {
+            AccountForm::NewUser | AccountForm::StoredUser => AccessTab::Users,
+            AccountForm::NewGroup | AccountForm::StoredGroup => AccessTab::Groups,
+            AccountForm::NewServiceAccount | AccountForm::StoredServiceAccount => AccessTab::ServiceAccounts,
+        }
     }
 }
 
@@ -355,7 +421,7 @@ impl AccountTemplate<'_> {
     /// Each role of the first binding, and whether it is chosen.
     fn roles(&self) -> Vec<(Role, bool)> {
         let chosen = self.account.bindings.first().map(|binding| binding.role);
-        let drainer = (!self.form.is_of_user()).then_some(Role::Drainer);
+        let drainer = (self.form.tab() == AccessTab::ServiceAccounts).then_some(Role::Drainer);
         let roles = SCOPED_ROLES.into_iter().chain([Role::Admin]).chain(drainer);
         roles.map(|role| (role, Some(role) == chosen)).collect()
     }

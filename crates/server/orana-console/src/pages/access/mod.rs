@@ -1,13 +1,16 @@
-//! Users, service accounts, the own password, and the self-check.
+//! Users, groups, service accounts, the own password or personal token, and the self-check.
 
 mod forms;
+mod known_scopes;
 
 use askama::Template;
+use askama::filters::HtmlSafe;
 use orana_api::Problem;
 use orana_api::accounts::{
     ChangePassword, ListServiceAccounts, ListUsers, Role, RoleBinding, ServiceAccountList, Token, UserList,
 };
 use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck};
+use orana_api::sso::{AddPersonalToken, ListGroups, PERSONAL_TOKEN_PATH, PersonalToken, UserGroupList};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -18,8 +21,10 @@ use crate::ui::{self, Level};
 #[derive(Clone, Copy, PartialEq)]
 enum AccessTab {
     Users,
+    Groups,
     ServiceAccounts,
     Password,
+    PersonalToken,
     SelfCheck,
 }
 
@@ -46,6 +51,21 @@ struct ServiceAccountsTemplate<'a> {
 }
 
 #[derive(Template)]
+#[template(path = "access/groups.html")]
+struct GroupsTemplate<'a> {
+    request: &'a PageRequest,
+    list: UserGroupList,
+}
+
+#[derive(Template)]
+#[template(path = "access/personal_token.html")]
+struct PersonalTokenTemplate<'a> {
+    request: &'a PageRequest,
+    token: Option<&'a PersonalToken>,
+    problem: Option<&'a Problem>,
+}
+
+#[derive(Template)]
 #[template(path = "access/password.html")]
 struct PasswordTemplate<'a> {
     request: &'a PageRequest,
@@ -62,11 +82,17 @@ struct SelfCheckTemplate<'a> {
 pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     match path {
         [] if may_manage_accounts(request) => users(request).await,
+        [] if request.session.sso_expires_at.is_some() => personal_token(request).await,
         [] if request.session.name.is_some() => password(request).await,
         [] | ["self-check"] => self_check(request).await,
         ["users"] => users(request).await,
         ["service-accounts"] => service_accounts(request).await,
         ["password"] => password(request).await,
+        ["personal-token"] => personal_token(request).await,
+        ["groups"] => groups(request).await,
+        ["new-group"] => forms::add_group(request).await,
+        ["groups", name] => forms::change_group(request, name).await,
+        ["groups", name, "remove"] => forms::remove(request, AccessTab::Groups, name).await,
         ["new-user"] => forms::add_user(request).await,
         ["new-service-account"] => forms::add_service_account(request).await,
         ["users", name] => forms::change_user(request, name).await,
@@ -136,12 +162,40 @@ async fn service_accounts(request: &PageRequest) -> PageResult {
     .show()
 }
 
+async fn groups(request: &PageRequest) -> PageResult {
+    let query = ListGroups {
+        q: request.text("q"),
+        page: request.parsed("page")?,
+        ..ListGroups::default()
+    };
+    let list = request.call(&query).await?;
+    Page::new(request.say("access-groups"), &GroupsTemplate { request, list }).show()
+}
+
+async fn personal_token(request: &PageRequest) -> PageResult {
+    let mut outcome = None;
+    if request.is_confirmed() {
+        outcome = Some(request.call_quietly(&AddPersonalToken {}).await);
+    }
+    let template = PersonalTokenTemplate {
+        request,
+        token: outcome.as_ref().and_then(|outcome| outcome.as_ref().ok()),
+        problem: outcome
+            .as_ref()
+            .and_then(|outcome| outcome.as_ref().err())
+            .map(Box::as_ref),
+    };
+    Page::new(request.say("access-personal-token"), &template)
+        .failed(template.problem)
+        .show()
+}
+
 async fn password(request: &PageRequest) -> PageResult {
     let mut problem = None;
     if request.is_confirmed() {
         let change = ChangePassword {
-            current: request.value("current").to_owned(),
-            password: request.value("password").to_owned(),
+            current: request.value("current").into(),
+            password: request.value("password").into(),
         };
         match request.call_quietly(&change).await {
             // The new session is valid only from the next request on.
@@ -172,7 +226,9 @@ impl AccessTab {
         match self {
             AccessTab::Users => "users",
             AccessTab::ServiceAccounts => "service-accounts",
+            AccessTab::Groups => "groups",
             AccessTab::Password => "password",
+            AccessTab::PersonalToken => "personal-token",
             AccessTab::SelfCheck => "self-check",
         }
     }
@@ -187,9 +243,11 @@ impl HeadTemplate<'_> {
     fn tabs(&self) -> Vec<AccessTab> {
         let mut tabs = Vec::new();
         if may_manage_accounts(self.request) {
-            tabs.extend([AccessTab::Users, AccessTab::ServiceAccounts]);
+            tabs.extend([AccessTab::Users, AccessTab::Groups, AccessTab::ServiceAccounts]);
         }
-        if self.request.session.name.is_some() {
+        if self.request.session.sso_expires_at.is_some() {
+            tabs.push(AccessTab::PersonalToken);
+        } else if self.request.session.name.is_some() {
             tabs.push(AccessTab::Password);
         }
         tabs.push(AccessTab::SelfCheck);
@@ -219,6 +277,12 @@ impl ServiceAccountsTemplate<'_> {
                 .markup("time", self.request.duration((at - self.request.now).as_millis()))
                 .html(),
         }
+    }
+}
+
+impl PersonalTokenTemplate<'_> {
+    fn remaining(&self, token: &PersonalToken) -> impl HtmlSafe {
+        self.request.duration((token.expires_at - self.request.now).as_millis())
     }
 }
 

@@ -1,4 +1,5 @@
-//! The review of a drain of one or several addresses. It holds in the present namespace, unless the user chooses all.
+//! The review page for draining one or more addresses. The drain applies to the current namespace, unless the user
+//! chooses all namespaces.
 
 use askama::Template;
 use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain, StartDrain};

@@ -19,7 +19,7 @@ use crate::ui;
 use crate::words::Sentence;
 
 const MAX_EVENTS: u32 = 10;
-/// The rules that the menu offers, by their intent.
+/// The rules that the menu offers, by their rule template.
 const RULE_TEMPLATES: [RuleTemplateKind; 4] = [
     RuleTemplateKind::Timeout,
     RuleTemplateKind::Weight,

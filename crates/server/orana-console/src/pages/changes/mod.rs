@@ -9,8 +9,8 @@ use orana_api::changes::{AuditEntry, ChangeDetails, GetChange, ListAudit, UndoCh
 
 pub(crate) use self::notice::notice;
 pub(super) use self::preview::Preview;
-pub(super) use self::sentence::{author, summary};
-use self::sentence::{sentence, undo_link};
+use self::sentence::undo_link;
+pub(super) use self::sentence::{author, sentence, summary};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResponse, PageResult, Review, ReviewWidth};

@@ -1,4 +1,4 @@
-//! The review of every change of configurations: its differences, who receives it, and its findings.
+//! The review of every change of configurations: its differences, who receives it, and its warnings.
 
 use askama::Template;
 use axum::http::StatusCode;

@@ -1,10 +1,15 @@
 //! Turns an audit log entry into a localized sentence with links, and offers its undo.
 
+use std::collections::BTreeSet;
+
 use orana_api::Message;
 use orana_api::changes::{AuditEntry, AuditResult, ValueChange};
 use orana_api::configs::ConfigName;
 use orana_api::site_drains::WHOLE_SITE;
-use orana_core::audit::{AuditEvent, AuditedInstance, AuditedService, DrainId, RuleTemplateKind, UndoAction};
+use orana_core::audit::{
+    AuditEvent, AuditedInstance, AuditedService, DrainId, RoutingChange, RoutingChangeKind, RuleTemplateKind,
+    UndoAction,
+};
 
 use super::change_link;
 use crate::html::Html;
@@ -99,6 +104,22 @@ fn template_sentence(request: &PageRequest, template: RuleTemplateKind) -> Sente
     }
 }
 
+/// The sentence for rule URLs and mappings, with its subject.
+fn routing_sentence(request: &PageRequest, changes: &[RoutingChange], count: u64) -> (Sentence, Html) {
+    let [only] = changes else {
+        let interfaces = BTreeSet::from_iter(changes.iter().map(|change| change.interface.as_str()));
+        let sentence = request.say("changes-did-change-routing").with("changes", count);
+        return (sentence, Html::text(Vec::from_iter(interfaces).join(", ")));
+    };
+    let sentence = match only.kind {
+        RoutingChangeKind::RuleAdded => request.say("changes-did-add-rule-url"),
+        RoutingChangeKind::RuleRemoved => request.say("changes-did-remove-rule-url"),
+        RoutingChangeKind::MappingAdded => request.say("changes-did-add-mapping"),
+        RoutingChangeKind::MappingRemoved => request.say("changes-did-remove-mapping"),
+    };
+    (sentence.with("value", &only.value), Html::text(&only.interface))
+}
+
 /// Chooses the sentence for an event and sets every argument except `$user`. The message IDs are literals so that the
 /// locale tests find a missing translation.
 fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent) -> Sentence {
@@ -120,6 +141,13 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
         AuditEvent::CanaryStarted(config) => (request.say("changes-did-canary-release"), config_link(config)),
         AuditEvent::CanaryStopped(config) => (request.say("changes-did-end-canary-release"), config_link(config)),
         AuditEvent::CanaryPromoted(config) => (request.say("changes-did-promote-canary-release"), config_link(config)),
+        AuditEvent::RolloutChanged { config, step } => {
+            (request.label("changes-did", step.action()), config_link(config))
+        }
+        AuditEvent::RolloutCompleted(config) => (request.say("changes-did-complete-rollout"), config_link(config)),
+        AuditEvent::RolloutPolicyChanged { .. } | AuditEvent::GateChanged { .. } => {
+            (request.label("changes-did", event.action()), plain())
+        }
         AuditEvent::RuleTemplateApplied {
             template,
             application,
@@ -168,6 +196,11 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
         }
         AuditEvent::ServiceUpdated(service) => (request.say("changes-did-change-service"), service_link(service)),
         AuditEvent::ServiceRemoved(_) => (request.say("changes-did-remove-service"), plain()),
+        AuditEvent::ServiceRetired(_) => (request.say("changes-did-retire-service"), plain()),
+        AuditEvent::ProblemMuted(problem) => (request.say("changes-did-mute"), Html::text(&problem.subject)),
+        AuditEvent::ProblemUnmuted(problem) => (request.say("changes-did-unmute"), Html::text(&problem.subject)),
+        AuditEvent::WebhookAdded { .. } => (request.say("changes-did-add-webhook"), plain()),
+        AuditEvent::WebhookRemoved { .. } => (request.say("changes-did-remove-webhook"), plain()),
         AuditEvent::SuspectsReleased { service, .. } => match service {
             Some(service) => (request.say("changes-did-release-suspects"), service_link(service)),
             None => (request.say("changes-did-release-all-suspects"), Html::default()),
@@ -194,8 +227,12 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
         AuditEvent::ServiceAccountAdded(_) => (request.say("changes-did-add-service-account"), plain()),
         AuditEvent::ServiceAccountUpdated(_) => (request.say("changes-did-change-service-account"), plain()),
         AuditEvent::ServiceAccountRemoved(_) => (request.say("changes-did-remove-service-account"), plain()),
+        AuditEvent::GroupAdded(_) => (request.say("changes-did-add-group"), plain()),
+        AuditEvent::GroupUpdated(_) => (request.say("changes-did-change-group"), plain()),
+        AuditEvent::GroupRemoved(_) => (request.say("changes-did-remove-group"), plain()),
         AuditEvent::TokenAdded(_) => (request.say("changes-did-add-token"), plain()),
         AuditEvent::TokenRemoved(_) => (request.say("changes-did-remove-token"), plain()),
+        AuditEvent::RoutingChanged { changes, count } => routing_sentence(request, changes, *count),
         AuditEvent::AclSet { .. } => (request.say("changes-did-set-acl"), plain()),
         AuditEvent::BackupStarted { .. } => (request.say("changes-did-back-up"), plain()),
         AuditEvent::StatsImported { .. } => (request.say("changes-did-import-stats"), plain()),
@@ -216,7 +253,7 @@ fn is_single_edit(entry: &AuditEntry) -> bool {
 }
 
 /// Who has done what, with links.
-pub(super) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
+pub(in crate::pages) fn sentence(request: &PageRequest, entry: &AuditEntry) -> Html {
     let sentence = match &entry.event {
         Some(event) => event_sentence(request, entry, event),
         // The event comes from a newer version of the API.

@@ -1,4 +1,4 @@
-//! The clients of all members, and what one of them registers and follows.
+//! The clients of all members, and the page of one application process.
 
 use askama::Template;
 use orana_api::Protocol;
@@ -6,8 +6,10 @@ use orana_api::clients::{
     Client, ClientDetails, ClientKind, ClientList, ClientUse, GetClient, ListClients, UseKind, UseState,
 };
 use orana_api::configs::ConfigName;
+use orana_api::diagnosis::NearMatch;
 use orana_core::Address;
 
+use super::{changes, overview};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResponse, PageResult};
@@ -36,7 +38,7 @@ struct ListTemplate<'a> {
 struct ClientTemplate<'a> {
     request: &'a PageRequest,
     details: &'a ClientDetails,
-    client: &'a Client,
+    problems: Html,
 }
 
 /// One choice of the filter.
@@ -84,9 +86,9 @@ async fn show(request: &PageRequest, id: &str) -> PageResult {
     let template = ClientTemplate {
         request,
         details: &details,
-        client: &details.client,
+        problems: overview::problems_card(request, details.problems.iter()),
     };
-    Page::new(Html::text(address(&details.client)), &template).show()
+    Page::new(template.title(), &template).show()
 }
 
 /// Host and port of a client.
@@ -175,16 +177,59 @@ impl ListTemplate<'_> {
     }
 }
 
+fn names(names: &[String]) -> String {
+    if names.is_empty() {
+        "–".to_owned()
+    } else {
+        names.join(", ")
+    }
+}
+
 impl ClientTemplate<'_> {
-    fn summary(&self) -> Html {
-        let client = self.client;
-        let sentence = match (client.kind, client.behind) {
-            (ClientKind::Disconnected, _) => self.request.say("clients-is-disconnected"),
-            (_, 1..) => self.request.say("clients-is-behind").count(client.behind),
-            _ if client.subscriptions + client.configs == 0 => self.request.say("clients-no-subscriptions"),
-            _ => self.request.say("clients-is-current"),
+    fn title(&self) -> Html {
+        let Some(application) = &self.details.application else {
+            return Html::text(&self.details.host);
         };
-        sentence.html()
+        let title = self.request.say("clients-process").with("application", application);
+        title.with("host", &self.details.host).html()
+    }
+
+    fn summary(&self) -> Html {
+        let mut clients = self.details.connections.iter().map(|one| &one.client);
+        let behind: usize = clients.clone().map(|client| client.behind).sum();
+        let gets_no_instances = |row: &&ClientUse| row.kind == UseKind::Subscribes && row.near_match.is_some();
+        let state = if clients.clone().all(|client| client.kind == ClientKind::Disconnected) {
+            self.request.say("clients-is-disconnected")
+        } else if behind > 0 {
+            self.request.say("clients-is-behind").count(behind)
+        } else if !self.details.problems.is_empty() {
+            self.request
+                .say("clients-has-problems")
+                .count(self.details.problems.len())
+        } else if let Some(missing) = self.details.uses.iter().find(gets_no_instances) {
+            self.request
+                .say("clients-gets-no-instances")
+                .with("name", missing.name.trim_end_matches(':'))
+        } else if clients.all(|client| client.subscriptions + client.configs == 0) {
+            self.request.say("clients-no-subscriptions")
+        } else {
+            self.request.say("clients-is-current")
+        };
+        let siblings = self.details.siblings;
+        let siblings = (siblings > 0).then(|| self.request.say("clients-one-of").count(siblings + 1));
+        Html::join(siblings.into_iter().chain([state]), " ")
+    }
+
+    fn near_match_link(&self, near_match: &NearMatch) -> Html {
+        let target = match &near_match.service {
+            Some(service) => Link::service(service),
+            None => Link::config(&ConfigName {
+                namespace: near_match.namespace.clone(),
+                group: near_match.group.clone(),
+                data_id: near_match.name.clone(),
+            }),
+        };
+        ui::link(target, near_match.name.trim_end_matches(':'))
     }
 
     /// The name, as a link if it has a page.
@@ -218,7 +263,7 @@ impl ClientTemplate<'_> {
         let level = match state {
             UseState::Current if row.instances == Some(0) => Level::Warn,
             UseState::Serving | UseState::Current => Level::Ok,
-            UseState::Behind | UseState::NotServing => Level::Warn,
+            UseState::Behind | UseState::Rejected | UseState::NotServing => Level::Warn,
             // Dubbo listens to many rules that nobody has written.
             UseState::Missing => Level::Idle,
         };

@@ -23,7 +23,7 @@ impl SitesTemplate<'_> {
         let request = self.request;
         let site = request.context.site.as_ref()?;
         let review = request.link("/addresses/drain-site").segment(site);
-        request.is_operator().then_some(review)
+        request.may_operate_everywhere().then_some(review)
     }
 
     fn state(&self, link: &SiteLink) -> Html {

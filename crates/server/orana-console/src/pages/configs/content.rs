@@ -66,7 +66,7 @@ pub(super) fn is_checked(syntax: &str) -> bool {
     matches!(syntax, "yaml" | "json" | "xml" | "toml" | "properties")
 }
 
-/// The first finding about a text, or that it is valid.
+/// The first error or warning about the content, or a note that it is valid.
 pub(super) fn syntax_status(request: &PageRequest, syntax: &str, validation_warnings: &[Message]) -> Html {
     let error = validation_warnings
         .iter()

@@ -147,7 +147,7 @@ impl EditorTemplate<'_> {
     }
 }
 
-/// The findings of a dry run, of which a rejection is one.
+/// The warnings of a dry run, or its rejection.
 async fn find_errors(config: &OpenConfig<'_>, edit: &Edit) -> Html {
     let request = config.request;
     let write = PutConfig {
@@ -201,11 +201,19 @@ pub(super) async fn check(config: &OpenConfig<'_>) -> PageResult {
     })))
 }
 
-/// The canary content or the old version that the URL names.
+/// The canary content, the content of a rollout or the old version that the URL names.
 async fn other_edit(config: &OpenConfig<'_>) -> ApiResult<Option<Edit>> {
     let request = config.request;
     if request.flag("canary") {
         return Ok(Edit::of_canary_release(config));
+    }
+    if request.flag("rollout") {
+        let content = super::rollout::read(config, true).await?.content;
+        return Ok(content.map(|content| Edit {
+            content,
+            etag: config.etag().to_owned(),
+            is_beside_draft: true,
+        }));
     }
     let Some(number) = request.parsed("version")? else {
         return Ok(None);

@@ -27,6 +27,7 @@ impl OpenConfig<'_> {
     pub(super) fn state_of(&self, listener: &ConfigListener) -> Html {
         let request = self.request;
         match (&listener.tag, self.version) {
+            _ if listener.rejection.is_some() => ui::state(Level::Warn, request.say("clients-state-rejected")),
             _ if !listener.current => ui::state(Level::Warn, request.say("configs-has-older")),
             _ if listener.canary => ui::state(Level::Info, request.say("configs-canary-text")),
             (Some(tag), _) => ui::state(Level::Info, request.say("configs-has-tag").with("tag", tag)),

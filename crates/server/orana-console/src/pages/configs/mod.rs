@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  list.rs ─▶ content.rs ─▶ editor.rs ─▶ publish.rs: merge.rs, review ─▶ content.rs with the notice of the change
-//!             tabs: listeners.rs, canary.rs, history.rs            └─▶ canary.rs: the same text for some listeners
+//!             tabs: listeners.rs, canary.rs, rollout.rs, history.rs└─▶ canary.rs: the same text for some listeners
 //! ```
 
 mod canary;
@@ -16,11 +16,13 @@ mod list;
 mod listeners;
 mod merge;
 mod publish;
+mod rollout;
 
 use std::borrow::Cow;
 
 use axum::http::StatusCode;
 use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListeners};
+use orana_api::rollouts::RolloutState;
 
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult};
@@ -78,7 +80,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     let config = OpenConfig::read(request, name).await?;
     let uses_editor = match rest {
         ["edit"] => request.action() != "discard",
-        ["check" | "publish"] | ["canary", "start" | "publish"] => true,
+        ["check"] | ["publish", ..] | ["canary", "start" | "publish"] => true,
         _ => false,
     };
     if uses_editor {
@@ -88,12 +90,15 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         [] => content::show(&config).await,
         ["edit"] => editor::show(&config).await,
         ["check"] => editor::check(&config).await,
-        ["publish"] => Box::pin(publish::review_edit(&config)).await,
+        ["publish"] | ["publish", "now" | "staged"] => Box::pin(publish::review_edit(&config)).await,
         ["listeners"] => listeners::show(&config).await,
         ["history"] => history::show(&config).await,
         ["restore"] => history::review_restore(&config).await,
         ["delete"] => deletion::review_one(&config).await,
+        ["canary"] if config.has_active_rollout() => PageResponse::redirect(config.link_to("rollout")),
         ["canary"] => canary::show(&config).await,
+        ["rollout"] => rollout::show(&config).await,
+        ["rollout", action] => rollout::review_action(&config, action).await,
         ["canary", "start"] => canary::review_start(&config).await,
         ["canary", "stop"] => canary::review_stop(&config).await,
         ["canary", "publish"] => Box::pin(publish::review_canary(&config)).await,
@@ -127,6 +132,14 @@ impl<'a> OpenConfig<'a> {
 
     fn link(&self) -> Link {
         Link::config(&self.name)
+    }
+
+    fn rollout_state(&self) -> Option<RolloutState> {
+        self.stored.as_ref()?.rollout
+    }
+
+    fn has_active_rollout(&self) -> bool {
+        self.rollout_state().is_some_and(RolloutState::is_active)
     }
 
     /// One of its other pages.

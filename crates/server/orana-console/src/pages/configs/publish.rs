@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::configs::{PromoteCanaryRelease, PutConfig};
+use orana_api::rollouts::{RolloutPolicy, StartRollout, StartedRollout};
 use orana_api::{MessageCode, Problem, ProblemCode, TextList, message};
 
 use super::content::is_checked;
@@ -10,7 +11,8 @@ use super::{OpenConfig, merge, type_name};
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
 use crate::pages::changes::{self, Preview};
-use crate::request::PageRequest;
+use crate::pages::rollouts::{namespace_policy, policy_fields, posted_policy};
+use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;
 
@@ -35,6 +37,8 @@ enum PublishPart<'a> {
         request: &'a PageRequest,
         config: &'a OpenConfig<'a>,
         offers_canary: bool,
+        /// The last part of the path that publishes in the other way: `now` or `staged`.
+        other_way: Option<&'a str>,
         is_merged: bool,
     },
 }
@@ -54,6 +58,13 @@ impl OpenConfig<'_> {
         let sentence = self.request.say("configs-published-meanwhile");
         let sentence = sentence.with("user", changes::author(&current.user, &current.client));
         sentence.with("version", current.version.unwrap_or_default())
+    }
+
+    /// The user has to see merged content before it is published.
+    fn hold_back_merged(&self, preview: &mut Preview) {
+        let (request, heading) = (self.request, self.published_meanwhile());
+        preview.preface = Html::of(&PublishPart::Merged { request, heading });
+        preview.is_preserved = true;
     }
 
     /// A confirmation holds for the version that the review has shown, which its field `etag` names.
@@ -104,7 +115,7 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
     }
     match config.canary_content() {
         Some(canary) if write.content == canary => preview.add_check(Level::Ok, request.say("configs-check-is-canary")),
-        // The dry run has a finding for this.
+        // The dry run reports this.
         Some(_) => {}
         None => preview.add_check(Level::Ok, request.say("configs-check-no-canary")),
     }
@@ -148,6 +159,9 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         dry_run: true,
         ..write.clone()
     };
+    if let Some(policy) = rollout_policy(config).await? {
+        return review_rollout(config, edit, write, policy, is_merged).await;
+    }
     let promotion = as_promotion(config, &write);
     let mut tried = match as_promotion(config, &dry_run) {
         Some(dry_run) => request.call_quietly(&dry_run).await,
@@ -169,9 +183,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     });
     let mut preview = Preview::of(request, tried).await?;
     if is_merged {
-        let heading = config.published_meanwhile();
-        preview.preface = Html::of(&PublishPart::Merged { request, heading });
-        preview.is_preserved = true;
+        config.hold_back_merged(&mut preview);
     }
     if is_canary_content {
         preview.receivers.retain(|listener| !listener.canary);
@@ -194,6 +206,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         .receivers
         .iter()
         .any(|listener| listener.reported_address.is_some());
+    let can_stage = is_possible && has_nacos_clients && config.canary_content().is_none();
     let confirm = match preview.receivers.len() {
         0 => request.say("configs-publish"),
         count => request.say("configs-publish-to").count(count),
@@ -208,7 +221,8 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
         footer: Html::of(&PublishPart::Footer {
             request,
             config,
-            offers_canary: is_possible && has_nacos_clients && config.canary_content().is_none(),
+            offers_canary: can_stage,
+            other_way: can_stage.then_some("staged"),
             is_merged,
         }),
         confirm: Some(confirm.html()),
@@ -224,6 +238,90 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     }
     preview
         .conclude(request, review, &write, |written| written.change.id, &next)
+        .await
+}
+
+/// The policy with which the review starts; `None` for a direct publish.
+async fn rollout_policy(config: &OpenConfig<'_>) -> ApiResult<Option<RolloutPolicy>> {
+    let request = config.request;
+    let way = request.path.rsplit_once("/publish/").map(|(_, way)| way);
+    let is_default = !config.is_rule() && !request.path.ends_with("/canary/publish");
+    if way == Some("now") || (way != Some("staged") && !is_default) {
+        return Ok(None);
+    }
+    let policy = namespace_policy(request, &config.name.namespace).await?;
+    Ok(policy.or((way == Some("staged")).then(RolloutPolicy::default)))
+}
+
+async fn review_rollout(
+    config: &OpenConfig<'_>,
+    edit: &Edit,
+    write: PutConfig,
+    default_policy: RolloutPolicy,
+    is_merged: bool,
+) -> PageResult {
+    let request = config.request;
+    let start = StartRollout {
+        config: write.config.clone(),
+        content: edit.content.clone(),
+        format: write.format.clone(),
+        description: write.description.clone(),
+        tags: write.tags.clone(),
+        application: write.application.clone(),
+        if_match: write.if_match.clone(),
+        if_none_match: write.if_none_match.clone(),
+        policy: posted_policy(request)?,
+        force: write.force,
+        dry_run: false,
+        reason: write.reason.clone(),
+    };
+    let dry_run = StartRollout {
+        dry_run: true,
+        ..start.clone()
+    };
+    let tried = request.call_quietly(&dry_run).await;
+    let planned = tried.as_ref().ok().and_then(|started| started.rollout.clone());
+    let mut preview = Preview::of(request, tried.map(|started| started.change)).await?;
+    if is_merged {
+        config.hold_back_merged(&mut preview);
+    }
+    check_attributes(config, &write, &mut preview);
+    let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];
+    if let Some(rollout) = &planned {
+        let sizes = Vec::from_iter(rollout.stages.iter().map(|stage| stage.instances.to_string()));
+        preview.add_check(
+            Level::Ok,
+            request.say("rollouts-plan").with("stages", sizes.join(" → ")),
+        );
+    }
+    let is_direct = planned.is_none() && preview.problem.is_none();
+    if !is_direct {
+        fields.push(policy_fields(request, &start.policy.clone().or(default_policy)));
+    }
+    let (title, confirm, next) = if is_direct {
+        ("configs-publish-title", "configs-publish", config.link())
+    } else {
+        ("rollouts-title-start", "rollouts-start", config.link_to("rollout"))
+    };
+    let review = Review {
+        title: request.say(title).with("key", &config.name.data_id).html(),
+        subtitle: config.subtitle(),
+        body: Html::join(fields, ""),
+        footer: Html::of(&PublishPart::Footer {
+            request,
+            config,
+            offers_canary: false,
+            other_way: (!is_direct && request.may_operate()).then_some("now"),
+            is_merged,
+        }),
+        confirm: Some(request.say(confirm).html()),
+        back: config.link_to("edit"),
+        width: ReviewWidth::Wide,
+        ..Review::default()
+    };
+    let id_of = |started: StartedRollout| started.change.id;
+    preview
+        .conclude(request, review, &start, id_of, &next.to_string())
         .await
 }
 

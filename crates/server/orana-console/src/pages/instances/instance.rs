@@ -6,7 +6,7 @@ use orana_api::events::{EventEntry, EventKind, ListEvents};
 use orana_api::instance_details::{InstanceDetails, MetadataEntry, StateCause};
 use orana_api::processes::ListState;
 use orana_api::services::{GetService, ListConsumers, Service, ServiceKind};
-use orana_api::traffic::{GetTraffic, InstanceShare};
+use orana_api::traffic::{GetTraffic, InstanceShare, ServiceTraffic};
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Side};
 use orana_core::{Address, Timestamp};
 
@@ -34,6 +34,7 @@ struct InstanceTemplate<'a> {
     service: &'a Service,
     /// Of all instances of the service.
     shares: &'a [InstanceShare],
+    share_conditions: &'a [orana_api::Message],
     figures: [Figure; 5],
     /// Set after a change.
     delivery: Option<ListDelivery>,
@@ -81,7 +82,11 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         id: details.service.clone(),
         ..GetTraffic::default()
     };
-    let shares = request.call_quietly(&query).await?.shares;
+    let ServiceTraffic {
+        shares,
+        share_conditions,
+        ..
+    } = request.call_quietly(&query).await?;
     let share = shares.iter().find(|share| share.address == details.process.address);
     let mut entries = events_of(request, &details.process.address).await?;
     // A provider of Dubbo 3 may have registered only its application.
@@ -104,6 +109,7 @@ pub(super) async fn show(request: &PageRequest, service: &str, address: &str) ->
         details: &details,
         service: &service,
         shares: &shares,
+        share_conditions: &share_conditions,
         figures: facts::figures(request, &details, share),
         delivery,
         entries: &entries,

@@ -110,6 +110,8 @@ fn changed_name(event: &AuditEvent) -> Option<&str> {
         | AuditEvent::CanaryStarted(config)
         | AuditEvent::CanaryStopped(config)
         | AuditEvent::CanaryPromoted(config)
+        | AuditEvent::RolloutChanged { config, .. }
+        | AuditEvent::RolloutCompleted(config)
         | AuditEvent::RuleEnabled(config)
         | AuditEvent::RuleDisabled(config) => &config.data_id,
         AuditEvent::ConfigsDeleted(configs) => &configs.last()?.data_id,

@@ -29,9 +29,9 @@ struct FieldsTemplate<'a> {
 }
 
 impl ListTemplate<'_> {
-    /// Namespaces belong to the whole server, so an account with grants changes none.
+    /// Namespaces belong to the whole server, so an operator with scopes changes none.
     fn may_change(&self) -> bool {
-        self.request.may_operate() && !self.request.context.is_limited
+        self.request.may_operate_everywhere()
     }
 
     fn state(&self, namespace: &Namespace) -> Html {

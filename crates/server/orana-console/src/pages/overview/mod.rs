@@ -1,7 +1,9 @@
 //! The first page: a verdict in one sentence, the problems with their actions, and the latest changes.
 
 mod first_run;
+pub(super) mod mutes;
 mod problems;
+mod trends;
 
 use askama::Template;
 use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberState};
@@ -9,7 +11,7 @@ use orana_api::monitor::{GetSeries, StatisticsSource};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
 
 use self::problems::ProblemRow;
-pub(super) use self::problems::level_of;
+pub(super) use self::problems::{card as problems_card, level_of};
 use super::{changes, cluster, monitor};
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult};
@@ -22,7 +24,9 @@ struct OverviewTemplate<'a> {
     request: &'a PageRequest,
     overview: &'a Overview,
     problems: Vec<ProblemRow<'a>>,
+    problems_card: Html,
     drains: Vec<&'a OpenProblem>,
+    trends: Html,
     charts: Html,
     changes: Html,
     cluster: Html,
@@ -49,6 +53,9 @@ impl OverviewTemplate<'_> {
         match worst.and_then(|row| row.headline.clone()) {
             Some(headline) => headline,
             None if self.overview.services == 0 => self.request.say("overview-no-services").html(),
+            None if self.overview.healthy_services < self.overview.services => {
+                self.request.say("overview-no-failures").html()
+            }
             None => self.request.say("overview-all-well").html(),
         }
     }
@@ -67,10 +74,13 @@ impl OverviewTemplate<'_> {
 pub(super) async fn show(request: &PageRequest) -> PageResult {
     let namespace = Some(request.namespace.clone());
     let overview = request.call(&GetOverview { namespace }).await?;
-    if first_run::applies(request, &overview) {
+    // A namespace without services can still have a client that is looking for one.
+    let has_own_problem = overview.problems.iter().any(|problem| !problem.namespaces.is_empty());
+    if first_run::applies(request, &overview) && !has_own_problem {
         return first_run::show(request, &overview);
     }
     let (drains, problems): (Vec<_>, Vec<_>) = overview.problems.iter().partition(|problem| is_drain(problem));
+    let problems_card = problems_card(request, problems.iter().copied().chain(&overview.muted));
     let mut problems: Vec<_> = problems.into_iter().map(|one| ProblemRow::new(request, one)).collect();
     problems.sort_by_key(|row| row.level);
     let cluster_health = members(request).await;
@@ -78,7 +88,9 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
         request,
         overview: &overview,
         problems,
+        problems_card,
         drains,
+        trends: trends::charts(request, &overview.trend).await,
         charts: charts(request).await,
         changes: changes::list(request, &overview.changes),
         cluster: cluster_health

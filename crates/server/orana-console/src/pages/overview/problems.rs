@@ -1,6 +1,8 @@
 //! Puts a problem into words: what is wrong, its cause, and the action that fixes it.
 
+use askama::Template;
 use orana_api::overview::{OpenProblem, OpenProblemKind as Kind};
+use orana_api::problems::{AffectedService, ProblemSeverity};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -11,6 +13,15 @@ use crate::words::Sentence;
 
 /// Further callers are left out of a sentence.
 const MAX_CALLERS: usize = 2;
+const MAX_SHOWN_SERVICES: usize = 9;
+
+#[derive(Template)]
+#[template(path = "overview/problems.html")]
+struct ProblemsTemplate<'a> {
+    request: &'a PageRequest,
+    open: Vec<ProblemRow<'a>>,
+    muted: Vec<ProblemRow<'a>>,
+}
 
 pub(super) struct ProblemRow<'a> {
     pub(super) problem: &'a OpenProblem,
@@ -34,22 +45,83 @@ pub(super) struct ProblemAction {
 }
 
 pub(in crate::pages) fn level_of(kind: Kind) -> Level {
-    match kind {
-        Kind::NoQuorum | Kind::NoProvider | Kind::NoneServing | Kind::Blocked | Kind::ErrorJump => Level::Down,
-        Kind::Drained | Kind::CanaryRelease => Level::Info,
-        _ => Level::Warn,
+    match kind.severity() {
+        ProblemSeverity::Critical => Level::Down,
+        ProblemSeverity::Warning => Level::Warn,
+        ProblemSeverity::Info => Level::Info,
+    }
+}
+
+/// The card with these problems, the worst one first and the muted ones folded. Empty if there are none.
+pub(in crate::pages) fn card<'a>(request: &'a PageRequest, problems: impl Iterator<Item = &'a OpenProblem>) -> Html {
+    let rows = problems.map(|problem| ProblemRow::new(request, problem));
+    let (muted, mut open): (Vec<_>, Vec<_>) = rows.partition(|row| row.problem.mute.is_some());
+    open.sort_by_key(|row| row.level);
+    if open.is_empty() && muted.is_empty() {
+        return Html::default();
+    }
+    Html::of(&ProblemsTemplate { request, open, muted })
+}
+
+/// The services without instances that a problem is about, each with the number of its consumers.
+pub(super) fn down_services(problem: &OpenProblem) -> Vec<(&str, usize)> {
+    if problem.kind == Kind::NoProvider {
+        return vec![(&problem.subject, problem.count.unwrap_or_default())];
+    }
+    let down = problem.services.iter().filter(|service| service.serving == 0);
+    down.map(|service| (service.id.as_str(), service.consumers)).collect()
+}
+
+impl ProblemsTemplate<'_> {
+    fn shown_services<'r>(&self, row: &ProblemRow<'r>) -> &'r [AffectedService] {
+        let services = &row.problem.services;
+        &services[..services.len().min(MAX_SHOWN_SERVICES)]
+    }
+
+    fn level(&self, service: &AffectedService) -> Level {
+        if service.serving == 0 { Level::Down } else { Level::Warn }
+    }
+
+    fn health(&self, service: &AffectedService) -> Html {
+        ui::health(&[(Level::Ok, service.serving), (Level::Down, service.lost)])
+    }
+
+    fn dialog(&self, row: &ProblemRow<'_>, action: &str) -> Link {
+        let namespace = row.problem.namespaces.first().unwrap_or(&self.request.namespace);
+        let link = Link::new("/problems").segment(&row.problem.id).segment(action);
+        link.in_namespace(namespace)
+    }
+
+    fn manual_hint(&self, row: &ProblemRow<'_>) -> Html {
+        self.request.manual_for_problem(row.problem.kind)
+    }
+
+    fn mute_note(&self, row: &ProblemRow<'_>) -> Html {
+        let Some(mute) = &row.problem.mute else {
+            return Html::default();
+        };
+        let note = match mute.until {
+            Some(until) => self.request.say("mute-by").markup("until", ui::time(until)),
+            None => self.request.say("retire-by"),
+        };
+        let parts = [note.with("user", &mute.by).html()];
+        Html::join(parts.into_iter().chain(mute.reason.iter().map(Html::text)), " · ")
     }
 }
 
 fn icon_of(kind: Kind) -> &'static str {
     match kind {
-        Kind::Blocked | Kind::NoProvider | Kind::NoneServing => "block",
+        Kind::Blocked | Kind::NoProvider | Kind::NoneServing | Kind::UnresolvedSubscription => "block",
+        Kind::InstancesLost => "server",
+        Kind::ConfigNotFound => "file",
+        Kind::StaleClient | Kind::ClientReconnecting | Kind::AddressConflict => "clients",
         Kind::ErrorJump => "rise",
         Kind::Unreachable | Kind::ReadOnly | Kind::NoQuorum | Kind::SlowDisk | Kind::StorageNearLimit => "cluster",
         Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "rules",
-        Kind::CanaryRelease => "canary",
+        Kind::CanaryRelease | Kind::RolloutPaused => "canary",
+        Kind::RolloutRolledBack => "undo",
         Kind::RemoteOnly => "site",
-        Kind::NoAdministrator | Kind::CertificateExpiry => "key",
+        Kind::NoAdministrator | Kind::CertificateExpiry | Kind::ClientRejected => "key",
         _ => "alert",
     }
 }
@@ -74,6 +146,9 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::ReadOnly
         | Kind::NoQuorum
         | Kind::SlowDisk
+        | Kind::InstancesLost
+        | Kind::UnresolvedSubscription
+        | Kind::ConfigNotFound
         | Kind::StorageNearLimit => true,
         Kind::Expired
         | Kind::SelfPreservation
@@ -83,6 +158,8 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::Drained
         | Kind::Undecodable
         | Kind::CanaryRelease
+        | Kind::RolloutPaused
+        | Kind::RolloutRolledBack
         | Kind::CertificateExpiry
         | Kind::NoAdministrator
         | Kind::BackupFailed
@@ -90,6 +167,10 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::ClockSkew
         | Kind::StateOutvoted
         | Kind::StateDisputed
+        | Kind::StaleClient
+        | Kind::ClientRejected
+        | Kind::ClientReconnecting
+        | Kind::AddressConflict
         | Kind::SiteLinkDown => false,
     }
 }
@@ -101,6 +182,21 @@ impl<'a> ProblemRow<'a> {
         let subject = match kind {
             Kind::NoAdministrator => request.say("section-access").html(),
             Kind::NoQuorum | Kind::StorageNearLimit => request.say("section-cluster").html(),
+            Kind::InstancesLost => request
+                .say("problem-lost-together")
+                .count(problem.count.unwrap_or_default())
+                .html(),
+            Kind::UnresolvedSubscription | Kind::ConfigNotFound => {
+                let name = match kind {
+                    Kind::ConfigNotFound => problem.subject.clone(),
+                    _ => short_name(&problem.subject),
+                };
+                let sentence = match &problem.application {
+                    Some(application) => request.say("problem-cannot-find").with("application", application),
+                    None => request.say("problem-client-cannot-find"),
+                };
+                sentence.with("name", name).html()
+            }
             _ if concerns_service(kind) => Html::text(short_name(&problem.subject)),
             _ => Html::text(&problem.subject),
         };
@@ -123,7 +219,11 @@ impl<'a> ProblemRow<'a> {
             cause,
             headline: has_headline(kind).then(|| say("problem-headline")),
             action: undo_of(request, problem).unwrap_or_else(|| ProblemAction {
-                label: say("problem-action"),
+                label: if is_lost(problem) {
+                    request.say("problem-action-instances-lost").html()
+                } else {
+                    say("problem-action")
+                },
                 target: page.clone(),
                 is_change: false,
             }),
@@ -167,10 +267,26 @@ fn callers_of(problem: &OpenProblem) -> Vec<&str> {
     callers
 }
 
+/// Whether a service has crashed without consumers. It may have been removed, but its events remain.
+fn is_lost(problem: &OpenProblem) -> bool {
+    !problem.services.is_empty() && problem.count == Some(0)
+}
+
 fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
     let subject = &problem.subject;
     match (problem.kind, &problem.config) {
+        _ if is_lost(problem) => request.link("/events").with("q", subject),
+        (Kind::InstancesLost, _) => request.link("/events").with("problems", true),
+        (Kind::ClientReconnecting, _) => request.link("/events").with("q", subject),
+        (Kind::ClientRejected, _) => request.link("/changes").with("scope", "all").with("q", subject),
+        (Kind::AddressConflict, _) => request.link("/clients").with("q", subject),
+        (Kind::UnresolvedSubscription | Kind::ConfigNotFound | Kind::StaleClient, _) => problem
+            .clients
+            .iter()
+            .take(1)
+            .fold(request.link("/clients"), Link::segment),
         (Kind::CanaryRelease, Some(config)) => Link::config(config).segment("canary"),
+        (Kind::RolloutPaused | Kind::RolloutRolledBack, Some(config)) => Link::config(config).segment("rollout"),
         (_, Some(config)) => Link::config(config),
         (Kind::ErrorJump, _) => request.link("/monitor").with("service", subject).with("by", "method"),
         (Kind::Expired | Kind::SelfPreservation | Kind::Drained, _) => request.link("/addresses").segment(subject),

@@ -1,5 +1,5 @@
-//! What the form of an intent offers: the methods, callers, parameters and instances that exist, and the value that
-//! is in force.
+//! What the form of a rule template offers: the methods, callers, parameters and instances that exist, and the value
+//! that is in force.
 
 use std::fmt::Display;
 
@@ -37,7 +37,7 @@ pub(super) struct Choice {
     pub(super) is_chosen: bool,
 }
 
-/// The first service of an intent. It stands for the others.
+/// The first service of a rule template. It stands for the others.
 pub(super) struct ServiceChoices {
     details: ServiceDetails,
     traffic: ServiceTraffic,

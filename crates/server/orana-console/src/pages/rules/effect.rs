@@ -1,4 +1,4 @@
-//! What a change of rules does: before and after for each caller, and its findings.
+//! What a change of rules does: before and after for each caller, and its warnings.
 
 use askama::Template;
 use orana_api::MessageCode;
@@ -120,7 +120,7 @@ pub(super) fn table(request: &PageRequest, effect: &ChangeEffect) -> Html {
     })
 }
 
-/// The findings and the table of a dry run.
+/// The warnings and the table of a dry run.
 pub(super) fn outcome(request: &PageRequest, tried: &ChangeResult) -> Html {
     let mut validation_warnings: Vec<Html> = tried
         .validation_warnings

@@ -26,7 +26,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     }
 }
 
-/// The form of an intent, such as a new timeout.
+/// The form of a rule template, such as a new timeout.
 pub(super) async fn rule_template(request: &PageRequest) -> PageResult {
     rule_template::review(request).await
 }

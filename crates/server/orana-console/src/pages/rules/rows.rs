@@ -108,7 +108,7 @@ fn with_addresses(form: Link, addresses: &[String]) -> Link {
         .fold(form, |form, address| form.and("address", address))
 }
 
-/// The form with the values of a clause; `None` if no intent writes such a clause.
+/// The form with the values of a clause; `None` if no rule template writes such a clause.
 fn form_link(request: &PageRequest, clause: &RuleClause, shared: Option<&SharedCalls<'_>>) -> Option<Link> {
     let (subject, _) = clause.key.rsplit_once('.')?;
     let is_of_service = subject.contains(':');

@@ -1,4 +1,4 @@
-//! The form of an intent, such as a new timeout. It is a review whose effect follows the fields.
+//! The form of a rule template, such as a new timeout. It is a review whose effect follows the fields.
 
 use askama::Template;
 use orana_api::changes::{ApplyRuleTemplate, ChangeResult, RuleTemplateKind};
@@ -66,7 +66,7 @@ struct RuleTemplateTab {
     is_current: bool,
 }
 
-/// The services or the application that an intent concerns.
+/// The services or the application that a rule template concerns.
 struct RuleTemplateScope {
     services: Vec<String>,
     application: Option<String>,
@@ -120,7 +120,7 @@ fn read_rule_template(request: &PageRequest, kind: RuleTemplateKind) -> ApiResul
     })
 }
 
-/// Tries the intent, and makes the change if the user has confirmed it and has accepted its warnings.
+/// Tries the rule template, and makes the change if the user has confirmed it and has accepted its warnings.
 async fn submit(request: &PageRequest, kind: RuleTemplateKind, is_confirmed: bool) -> ApiResult<ChangeResult> {
     let mut template = read_rule_template(request, kind)?;
     template.dry_run = true;

@@ -100,6 +100,7 @@ fn cause(request: &PageRequest, service: &Service) -> Html {
         ServiceState::NoProvider if service.consumers > 0 => {
             request.say("services-cause-waiting").count(service.consumers)
         }
+        ServiceState::NoProvider if service.providers == 0 => request.say("services-cause-crashed"),
         ServiceState::NoProvider | ServiceState::Degraded => match failing_instances(service) {
             0 => request.say("services-cause-withdrawn").count(service.withdrawn),
             count => request.say("services-cause-unhealthy").count(count),
@@ -139,7 +140,7 @@ impl ListTemplate<'_> {
         };
         let sentence = sentence.number("services", totals.services);
         let sentence = sentence.number("serving", totals.serving);
-        sentence.number("instances", totals.providers).html()
+        sentence.number("instances", totals.instances).html()
     }
 
     fn option(&self, filter: &str, value: &str, label: Html) -> FilterOption {

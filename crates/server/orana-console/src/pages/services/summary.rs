@@ -1,6 +1,7 @@
 //! The first tab of a service: callers and callees, its instances with their shares, and its rules.
 
 use askama::Template;
+use orana_api::Message;
 use orana_api::configs::{ListRules, RuleState};
 use orana_api::processes::{InstanceState, ServiceInstance};
 use orana_api::services::{ListInstances, Service, ServiceKind};
@@ -32,6 +33,8 @@ struct SummaryTemplate<'a> {
     has_reports: bool,
     is_interface: bool,
     rows: Vec<InstanceRow<'a>>,
+    share_conditions: &'a [Message],
+    cautions: &'a [Message],
     pager: Html,
     sites: Html,
     rules: Html,
@@ -216,6 +219,8 @@ pub(super) async fn show(request: &PageRequest, service: &Service) -> ApiResult<
         has_reports: list.instances.iter().any(|instance| instance.calls.calls.is_some()),
         is_interface,
         rows,
+        share_conditions: &traffic.share_conditions,
+        cautions: &traffic.cautions,
         pager: request.pager(&list.page),
         sites,
         rules,

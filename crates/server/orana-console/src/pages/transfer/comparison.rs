@@ -134,7 +134,7 @@ impl ComparisonTemplate<'_> {
             ComparisonState::OnlySecond => vec![backward],
             ComparisonState::Same => Vec::new(),
         };
-        directions.retain(|(_, target)| request.may_operate_in(target));
+        directions.retain(|(source, target)| request.may_copy_from(source) && request.may_operate_in(target));
         let links = directions.into_iter().map(|(from, to)| {
             let link = Link::new("/transfer/clone").with("namespace", from).with("to", to);
             let label = request

@@ -9,9 +9,9 @@ use crate::peer::MemberId;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MemberRole {
-    /// Takes part in elections and majorities, and leads.
+    /// Votes, counts toward quorum, and leads.
     Leader,
-    /// Takes part in elections and majorities.
+    /// Votes and counts toward quorum.
     Follower,
     /// Receives the log only.
     Learner,

@@ -1,9 +1,9 @@
 //! Decides what a member with an empty data directory does: form a new cluster, join an existing one, or
 //! wait.
 //!
-//! Two halves that each form a cluster would be two registries with different data. So a cluster forms only
-//! if every configured address has answered, all members are empty, and all of them see the same members.
-//! Then the member with the smallest id forms it, and the others wait for its first message.
+//! Two halves that each form a cluster would be two registries with different data. So a cluster forms only if every
+//! configured address has responded, all members are empty, and all of them see the same members. Then the member with
+//! the smallest ID forms the cluster, and the others wait for its first message.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -51,7 +51,7 @@ pub struct ExpectedPeer {
 pub enum FormationDecision {
     /// Form a cluster of these members.
     Form(BTreeSet<MemberId>),
-    /// Ask the members at these addresses in turn to add this member. Some may be removed or cut off.
+    /// Ask the members at these addresses in turn to add this member. Some may be removed or isolated.
     Join {
         /// The addresses.
         addresses: Vec<String>,

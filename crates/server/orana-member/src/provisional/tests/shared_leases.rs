@@ -44,11 +44,11 @@ fn quorum_with(commands: impl IntoIterator<Item = Command>) -> Quorum {
 
 #[test]
 fn an_expired_lease_returns_whole_or_not_at_all() {
-    // What the client has done at the majority, at the minority, and the result.
+    // What the client has done on the side with quorum, at the minority, and the result.
     let cases: [(Option<Command>, Option<Command>, &[&str]); 6] = [
         (None, None, &["shared:1"]),
         (None, Some(add(2)), &["shared:1", "shared:2"]),
-        // The member was cut off before it got the answer.
+        // The member was isolated before it got the response.
         (Some(add(2)), Some(add(2)), &["shared:1", "shared:2"]),
         (Some(add(2)), None, &[]),
         (Some(revoke()), Some(add(2)), &[]),

@@ -1,4 +1,4 @@
-//! The list of members in the Raft engine: creates it, reads it and changes it.
+//! Creates, reads and changes the member list in the Raft engine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
@@ -83,7 +83,7 @@ impl RaftEngine {
         let membership = metrics.membership_config.membership().clone();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
         let last = metrics.last_log_index.unwrap_or(0);
-        // An engine that has ended knows the leader of that time.
+        // A stopped engine still reports the leader from the time when it stopped.
         let leader = metrics.current_leader.filter(|_| metrics.running_state.is_ok());
         let report = |(id, addresses): (&u64, &MemberAddresses)| {
             let is_own = *id == metrics.id;

@@ -318,13 +318,10 @@ fn the_encodings_on_disk_do_not_change() -> TestResult {
     ];
 
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/raft.txt");
-    if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
-        std::fs::write(golden, lines.concat())?;
-    }
     assert_eq!(
         lines.concat(),
         std::fs::read_to_string(golden)?,
-        "an encoding changed; if that is intended, see \"Stored formats\" in CONTRIBUTING.md"
+        "a frozen format changed; see \"Stored formats\" in CONTRIBUTING.md"
     );
     Ok(())
 }

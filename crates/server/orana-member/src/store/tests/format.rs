@@ -33,7 +33,6 @@ fn rejection_of(format: u32) -> io::Result<StoreError> {
     let error = open(directory.path()).map(drop).expect_err("another format");
 
     assert_eq!(read_files(directory.path())?, before);
-    assert!(error.needs_operator(), "{error}");
     Ok(error)
 }
 

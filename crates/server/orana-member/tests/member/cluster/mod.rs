@@ -477,7 +477,7 @@ fn without_quorum_reads_continue_and_writes_return_with_it() {
     others.iter().for_each(|number| members[*number].kill());
     // Longer than the lease.
     std::thread::sleep(Duration::from_secs(4));
-    assert!(members[leader].has("/lease"), "no lease ends without a majority");
+    assert!(members[leader].has("/lease"), "no lease expires without quorum");
     eventually("writes are rejected", || {
         members[leader].handle().check_writable().is_err()
     });

@@ -137,7 +137,7 @@ fn a_member_that_has_lost_its_quorum_rejects_writes_and_every_second_poll() {
     let rejected = runtime_of(cut).block_on(cut.handle().propose(revoke));
     assert!(matches!(rejected, Err(MemberError::NoQuorum)), "{rejected:?}");
     let poll = || cut.handle().admit_poll("client");
-    eventually("the client is sent away", || poll().is_err());
+    eventually("the client is shed", || poll().is_err());
     assert!(poll().is_ok() && poll().is_err());
 
     cut.test_link.repair();
@@ -366,38 +366,29 @@ fn a_learner_without_data_cannot_vote() {
 }
 
 #[test]
-fn a_change_of_two_voters_is_completed_if_its_caller_gives_up() {
-    let mut members = start_all(3);
-    members.push(Member::new());
-    let peers = addresses(&members);
-    let wait = members[3].start(&peers);
+fn a_change_of_voters_is_completed_if_its_caller_gives_up() {
+    // No learner joins here, because its promotion would look like the start of the change under test.
+    let members = start_all(4);
     let leader = &members[leader_index(&members)];
+    eventually("all four members vote", || {
+        let known = leader.handle().members();
+        let voters = known.iter().filter(|(one, _)| one.role != MemberRole::Learner);
+        voters.count() == 4 && !leader.handle().is_changing_members()
+    });
     let removed = members.iter().find(|member| !member.is_leader()).expect("a follower");
     let removed = removed.handle().status().member;
-    let mut added = None;
-    eventually("the new member has joined", || {
-        let known = leader.handle().members();
-        added = known.into_iter().find(|(one, _)| one.role == MemberRole::Learner);
-        added.is_some()
-    });
-    let added = added.expect("the new member").0.member;
     let handle = leader.handle().clone();
     let changing = runtime_of(leader).spawn(async move {
-        // Rejected until the new member has the data.
-        while handle
-            .change_members(ChangeRequest::Replace(removed, added))
-            .await
-            .is_err()
-        {}
+        // Rejected until the leader has heard from all members.
+        while handle.change_members(ChangeRequest::Remove(removed)).await.is_err() {}
     });
     while !leader.handle().is_changing_members() && !changing.is_finished() {
         std::thread::yield_now();
     }
     changing.abort();
-    eventually("three members vote, and the new one is among them", || {
+    eventually("three members remain", || {
         let known = leader.handle().members();
-        let has = |member: MemberId| known.iter().any(|(one, _)| one.member == member);
-        !leader.handle().is_changing_members() && known.len() == 3 && has(added) && !has(removed)
+        let is_removed = known.iter().all(|(one, _)| one.member != removed);
+        !leader.handle().is_changing_members() && known.len() == 3 && is_removed
     });
-    wait(&mut members[3]);
 }

@@ -34,13 +34,13 @@ use crate::operations::record_change;
 use crate::sites::MAX_KEEP;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
-/// How long a question waits for a new drain.
+/// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
 /// A follower works on no more drains at a time.
 pub(super) const MAX_OPEN_DRAINS: usize = 256;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
-/// A follower that has not asked for this time does not answer.
+/// A follower that has sent no request for this long counts as unresponsive.
 const MAX_SILENCE: Duration = Duration::from_secs(60);
 /// No record can be written without quorum, so a new leader first gives each follower this time to ask.
 const LEADER_GRACE: Duration = Duration::from_secs(60);
@@ -71,10 +71,10 @@ impl Operations {
     ) -> OperationResult<OpenDrains> {
         let follower = self.identify_follower(caller, &request)?;
         if request.leaves {
-            self.write_follower(follower.removal()).await?;
+            self.write_follower(caller, follower.removal()).await?;
             return Ok(OpenDrains::default());
         }
-        self.remember_follower(&follower).await?;
+        self.remember_follower(caller, &follower).await?;
 
         let reported: BTreeSet<i64> = request.reports.iter().map(|report| report.revision).collect();
         let mut reports = request.reports;
@@ -82,14 +82,14 @@ impl Operations {
         loop {
             let (sequence, mut drains) = self
                 .member
-                .read(|state| (drain_sequence(state), DrainRecord::all(state).drains));
+                .read(|state| (drain_sequence(state), DrainRecord::unrestricted(state).drains));
             drains.retain(DrainRecord::concerns_followers);
             let running: BTreeSet<i64> = drains.iter().map(|drain| drain.created.0).collect();
             let confirmed = self
                 .followers
                 .note(&follower, std::mem::take(&mut reports), &running, wall_time());
             drains.retain(|drain| !confirmed.contains(&drain.created.0));
-            // Those that the follower works on stay open.
+            // Drains that the follower is still working on stay open.
             drains.sort_by_key(|drain| !reported.contains(&drain.created.0));
             let mut open = OpenDrains::default();
             for drain in drains.iter().take(MAX_OPEN_DRAINS) {
@@ -142,7 +142,7 @@ impl Operations {
         })
     }
 
-    async fn remember_follower(&self, follower: &FollowerRecord) -> OperationResult<()> {
+    async fn remember_follower(&self, caller: &Caller, follower: &FollowerRecord) -> OperationResult<()> {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
         match of_account.iter().find(|known| known.site == follower.site) {
@@ -150,14 +150,14 @@ impl Operations {
             None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(OperationError::conflict(format!(
                 "{MAX_FOLLOWERS_OF_ACCOUNT} sites follow this one with the same token; give each site its own"
             ))),
-            _ => self.write_follower(follower.save()).await,
+            _ => self.write_follower(caller, follower.save()).await,
         }
     }
 
     /// The state rejects only the removal of a record that is gone.
-    async fn write_follower(&self, write: RecordWrite) -> OperationResult<()> {
+    async fn write_follower(&self, caller: &Caller, write: RecordWrite) -> OperationResult<()> {
         self.member.wait_for_capacity().await;
-        let command = Command::of_server(CommandAction::WriteRecord(write));
+        let command = caller.command(CommandAction::WriteRecord(write));
         self.member.propose(command).await?;
         Ok(())
     }
@@ -197,7 +197,7 @@ impl Operations {
         }
         let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
         let now = wall_time();
-        let sees_accounts = !caller.is_guest() && caller.reads_everywhere();
+        let sees_accounts = caller.sees_everything();
         let describe = |follower: FollowerRecord| {
             let id = follower.id();
             let own = heard.iter().filter(|one| one.id == id);

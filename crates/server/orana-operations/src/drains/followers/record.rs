@@ -109,6 +109,8 @@ impl FollowerRecord {
 
 #[cfg(test)]
 mod tests {
+    use orana_state::ServiceDirectory;
+
     use super::*;
 
     #[test]
@@ -136,5 +138,37 @@ mod tests {
             ..record.clone()
         };
         assert!(record.is_outdated(&changed, Timestamp::from_millis(1)));
+    }
+
+    #[test]
+    fn a_drain_waits_only_for_followers_that_can_read_one_of_its_services() {
+        let drain = DrainRecord {
+            directories: vec![
+                ServiceDirectory::public("/services/shop"),
+                ServiceDirectory::public("/services/cart"),
+            ],
+            ..DrainRecord::default()
+        };
+        let parse = |binding: &str| {
+            let texts: Vec<String> = binding.split_whitespace().map(str::to_owned).collect();
+            AccessScopes::parse(&texts).unwrap()
+        };
+        for (case, bindings, expected) in [
+            ("a binding without scopes", vec![""], true),
+            ("one of the services", vec!["read:cart"], true),
+            ("one of two bindings", vec!["bank", "shop"], true),
+            ("another service", vec!["bank"], false),
+            ("another namespace", vec!["namespace:dev shop"], false),
+            ("no binding", vec![], false),
+        ] {
+            let follower = FollowerRecord {
+                site: "west".to_owned(),
+                account: "west".to_owned(),
+                keep: MAX_KEEP,
+                scopes: bindings.into_iter().map(parse).collect(),
+                written_at: Timestamp::UNIX_EPOCH,
+            };
+            assert_eq!(follower.may_hold_copies(&drain), expected, "{case}");
+        }
     }
 }

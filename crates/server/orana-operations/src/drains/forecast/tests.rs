@@ -19,7 +19,7 @@ struct FollowingSite {
 impl FollowingSite {
     fn new(local: Snapshot) -> FollowingSite {
         let mut site = FollowingSite {
-            state: local.state,
+            state: local.state().clone(),
             link: LeaseId(0),
         };
         site.apply(CommandAction::Grant {
@@ -99,7 +99,7 @@ fn a_site_takes_over_only_with_a_usable_copy_of_that_very_service() {
         ("dubbo://west:1/a.B?version=1&weight=0", fallback, true, "refused"),
     ] {
         let local = snapshot_of(&[LOCAL]);
-        let id = local.services[0].id.clone();
+        let id = local.services().next().unwrap().id.clone();
         let mut site = FollowingSite::new(local);
         site.copy_provider(remote);
         site.write(policy.write(id.directory(), id.key()));
@@ -208,7 +208,7 @@ fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
     assert_eq!(listed(&site.state), 0);
 
     let end = RecordWrite::new(Area::Drains, &["east"], None);
-    let change = drain_change(&Snapshot::of_state(site.state.clone()), "east", vec![end]);
+    let change = crate::drains::end_of_drain(&Snapshot::of_state(site.state.clone()), "east", end);
     site.apply(CommandAction::Audited(change.into()));
     assert_eq!(listed(&site.state), 1);
 }

@@ -1,4 +1,4 @@
-//! Collects the edits of one intent in the rule documents, and makes the documents that do not exist yet.
+//! Collects the edits of one rule template in the rule documents, and makes the documents that do not exist yet.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Translates the intent of an operator into the rule documents that Dubbo 2.7, Dubbo 3 and the SDK obey.
-//! It is a function of the services and their present rules, and writes nothing.
+//! Translates a rule template into the rule documents that Dubbo 2.7, Dubbo 3 and the SDK obey. It is a function of the
+//! services and their present rules, and writes nothing.
 //!
 //! Documents have `configVersion: v2.7`, a `side`, and addresses with ports, because other forms have no
 //! effect in one of the lines. `key` in the document of a service is `GROUP/INTERFACE:VERSION`
@@ -24,7 +24,7 @@ use template::{RuleTemplate, items};
 
 const MIN_SHARE_WEIGHT: f64 = 100.0;
 
-/// The rules that carry out an intent.
+/// The rules that carry out a rule template.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct RuleTemplatePlan {
     /// The new texts by their keys. An empty text deletes its rule.

@@ -1,4 +1,4 @@
-//! Each intent as the JSON of its request, and the rule that it makes.
+//! Each rule template as the JSON of its request, and the rule that it makes.
 
 use orana_api::ProblemCode;
 

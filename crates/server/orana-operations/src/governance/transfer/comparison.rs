@@ -37,13 +37,12 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
         Some(name) => vec![parse_name(&namespace, name)?],
         None => [&namespace, &other]
             .into_iter()
-            .flat_map(|namespace| visible_ids(snapshot, caller, namespace, request.group.as_deref()))
+            .flat_map(|namespace| visible_ids(snapshot, namespace, request.group.as_deref()))
             .collect(),
     };
     let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.data_id)).collect();
-    let is_readable = |id: &ConfigId| {
-        id.is_visible(&snapshot.services, caller) && (caller.overrides_acls() || !id.is_protected(&snapshot.state))
-    };
+    let is_readable =
+        |id: &ConfigId| snapshot.shows_config(id) && (caller.overrides_acls() || !id.is_protected(snapshot.state()));
     let deadline = Instant::now() + DIFF_TIME;
     let mut diff_bytes = 0;
     let mut rows = Vec::new();
@@ -53,8 +52,8 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
         if !is_readable(&first) || !is_readable(&second) {
             continue;
         }
-        let first = Config::read(&snapshot.state, &first)?;
-        let second = Config::read(&snapshot.state, &second)?;
+        let first = snapshot.config(&first)?;
+        let second = snapshot.config(&second)?;
         // An account that can write one side could otherwise confirm its guess at a secret on the other.
         let sees_secrets = [&first, &second].map(|config| sees_config_secrets(caller, &config.id));
         let compares_secrets = sees_secrets[0] == sees_secrets[1];
@@ -99,7 +98,7 @@ impl Operations {
         self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;

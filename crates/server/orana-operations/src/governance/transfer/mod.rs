@@ -152,7 +152,7 @@ impl Operations {
         request: ExportConfigs,
     ) -> OperationResult<ExportedConfigs> {
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
@@ -183,7 +183,7 @@ impl Operations {
             _ => caller.clone(),
         };
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let planner = caller.clone();
         let terms = order.terms;
         // The work keeps the permit, because it goes on if the client leaves.

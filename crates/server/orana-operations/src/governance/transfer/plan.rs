@@ -8,7 +8,7 @@ use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFil
 use orana_api::{MessageCode, ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
-    Snapshot, Version, check_permissions,
+    Snapshot, Version,
 };
 use orana_core::NamespaceId;
 use orana_state::Zxid;
@@ -169,7 +169,7 @@ fn new_namespaces(
     mut wanted: BTreeMap<NamespaceId, NamespaceLabel>,
 ) -> OperationResult<BTreeMap<NamespaceId, NamespaceLabel>> {
     // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
-    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(&snapshot.state, id));
+    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(snapshot.state(), id));
     if !wanted.is_empty() {
         caller.check_path("*", "/")?;
     }
@@ -191,7 +191,7 @@ pub(super) fn plan_transfer(
     let mut arriving_bytes = 0;
     for incoming in input.configs {
         let id = incoming.id.clone();
-        check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Write)?;
+        snapshot.check_config(caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
             return Err(OperationError::conflict(message!(
                 TransferDuplicate,
@@ -200,7 +200,7 @@ pub(super) fn plan_transfer(
                 group = id.group
             )));
         }
-        let present = Config::read(&snapshot.state, &id)?;
+        let present = snapshot.config(&id)?;
         if present.is_generated {
             input.skipped.push(skipped(&id, SkipReason::Generated));
             continue;

@@ -3,7 +3,7 @@
 use orana_access::Caller;
 use orana_api::message;
 use orana_api::transfers::{SkipReason, SkippedFile};
-use orana_catalog::{Access, Config, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version, check_permissions};
+use orana_catalog::{Access, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version};
 use orana_core::NamespaceId;
 use orana_state::Zxid;
 use orana_wire::nacos::archive::MAX_CONFIGS;
@@ -40,10 +40,10 @@ pub(super) fn skipped(id: &ConfigId, reason: SkipReason) -> SkippedFile {
     }
 }
 
-/// The configurations of a namespace or of one of its groups that are within the patterns of the caller.
-pub(super) fn visible_ids(snapshot: &Snapshot, caller: &Caller, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
-    let mut ids = ConfigId::all(&snapshot.state, Some(namespace));
-    ids.retain(|id| group.is_none_or(|group| *id.group == *group) && id.is_visible(&snapshot.services, caller));
+/// The configurations of a namespace or of one of its groups.
+pub(super) fn visible_ids(snapshot: &Snapshot, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
+    let mut ids = snapshot.config_ids(namespace);
+    ids.retain(|id| group.is_none_or(|group| *id.group == *group));
     ids
 }
 
@@ -60,7 +60,7 @@ impl Selection {
             return Err(caller.reject_foreign(namespace).into());
         }
         let mut ids = match names {
-            [] => visible_ids(snapshot, caller, namespace, group),
+            [] => visible_ids(snapshot, namespace, group),
             _ if group.is_some() => return Err(OperationError::field("group", "specify either `group` or `configs`")),
             _ => {
                 let named = names.iter().map(|name| parse_name(namespace, name));
@@ -75,12 +75,12 @@ impl Selection {
         let mut selection = Selection::default();
         let mut bytes = 0;
         for id in ids {
-            if names.is_empty() && id.is_protected(&snapshot.state) && !caller.overrides_acls() {
+            if names.is_empty() && id.is_protected(snapshot.state()) && !caller.overrides_acls() {
                 selection.skipped.push(skipped(&id, SkipReason::Protected));
                 continue;
             }
-            check_permissions(&snapshot.state, &snapshot.services, caller, &id, Access::Read)?;
-            let config = Config::read(&snapshot.state, &id)?;
+            snapshot.check_config(caller, &id, Access::Read)?;
+            let config = snapshot.config(&id)?;
             let Some(stored) = config.current else {
                 return Err(OperationError::not_found(message!(
                     TransferMissing,

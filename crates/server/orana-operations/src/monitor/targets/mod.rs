@@ -23,7 +23,7 @@ use orana_catalog::{Instance, Service};
 use orana_core::Timestamp;
 use orana_member::wall_time;
 
-use crate::inventory::{describe_health, may_read_details, visible_services};
+use crate::inventory::{describe_health, may_read_details, services_in};
 use crate::limits::wait_for_turn;
 use crate::{OperationResult, Operations};
 use labels::LabelSet;
@@ -144,11 +144,11 @@ impl Operations {
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> OperationResult<PrometheusTargetList> {
         let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
-        let snapshot = self.catalog.snapshot().await?;
+        let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
-            let mut services = visible_services(&snapshot, &caller, namespace.as_deref());
+            let mut services = services_in(&snapshot, namespace.as_deref());
             services.retain(|service| may_read_details(service, &caller));
             Ok(list(&ReadableServices {
                 services,

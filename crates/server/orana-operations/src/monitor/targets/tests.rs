@@ -25,7 +25,7 @@ fn instance(application: &str, host: &str, port: u16, metadata: Value) -> Fixtur
 
 fn registry(nodes: impl IntoIterator<Item = FixtureNode>) -> ReadableServices {
     ReadableServices {
-        services: snapshot_of_nodes(nodes).services.to_vec(),
+        services: snapshot_of_nodes(nodes).services().cloned().collect(),
         overrides_acls: false,
         now: Timestamp::MAX,
     }

@@ -41,7 +41,7 @@ async fn serve(
     Extension(caller): Extension<Caller>,
     request: Request,
 ) -> Result<Response, ApiError> {
-    // The rights of this caller are those of another protocol adapter.
+    // The permissions of this caller are those of another protocol adapter.
     if caller.origin().protocol != ProtocolKind::Http {
         return Err(ApiError::not_found("unknown path"));
     }

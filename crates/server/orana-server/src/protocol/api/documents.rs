@@ -1,6 +1,6 @@
 //! `/v1/documents`: the texts that Dubbo keeps beside its registrations: configurations, rules, mappings and
-//! metadata. They are nodes of the tree, and their ACLs apply as for an anonymous ZooKeeper client. The
-//! catalog writes those that are configurations.
+//! metadata. In the namespace `public` they are nodes of the tree, and their ACLs apply as for an anonymous ZooKeeper
+//! client. In other namespaces they are the configs that Nacos clients see.
 
 use std::sync::Arc;
 
@@ -14,15 +14,16 @@ use orana_api::ContentBytes;
 use orana_api::instances::StoredDocument;
 use orana_catalog::{
     AttributePatch, Author, CatalogError, Config, ConfigId, ConfigPatch, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES,
+    Publication,
 };
 use orana_core::audit::AuditEvent;
-use orana_member::MemberHandle;
 use orana_state::audit::AuditNote;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RejectionReason, State, WriteOp, path};
+use orana_wire::nacos::content_md5;
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, PathName, decode_path};
+use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
 use crate::http::{ApiError, read_limited_body};
 
 /// Limits the number of directories that one request creates.
@@ -45,40 +46,90 @@ pub(super) fn is_document_directory(name: &str) -> bool {
     matches!(name, "config" | "mapping" | "metadata")
 }
 
-/// Checks the path of a document. `field` is the part of the request that names it.
-pub(super) fn document_path(caller: &Caller, field: &str, text: &str) -> Result<Arc<str>, ApiError> {
-    let path = format!("/{}", text.trim_start_matches('/'));
-    caller.check_reading(PUBLIC_NAMESPACE, &path)?;
-    let mut directories = path::parent(&path).split('/').skip(2);
-    let is_document = directories.any(is_document_directory);
-    if is_document && path::is_valid(&path) && path.matches('/').count() <= MAX_LEVELS {
-        return Ok(path.into());
-    }
-    Err(ApiError::field(
-        field,
-        "expected a path below `/ROOT/config`, `/ROOT/mapping` or `/ROOT/metadata`",
-    ))
+/// A document that a request names.
+pub(super) struct Document {
+    pub(super) path: Arc<str>,
+    /// The config that it is. Outside `public`, every document is one, as it is for Dubbo with Nacos.
+    pub(super) config: Option<ConfigId>,
 }
 
-/// The configuration that a document is.
-pub(super) fn config_at(state: &State, path: &str) -> Option<ConfigId> {
-    ConfigId::of_path(path).filter(|id| path.starts_with("/dubbo/config/") && id.history_path(state) == path)
-}
-
-/// The command that has last changed a document; 0 if it does not exist.
-pub(super) fn revision(member: &MemberHandle, path: &str) -> i64 {
-    member.read(|state| state.node(path).map_or(0, |node| node.stat().mzxid.0))
-}
-
-pub(super) fn read(member: &MemberHandle, path: &str) -> StoredDocument {
-    member.read(|state| {
-        let node = state.node(path).filter(|node| node.permits(Permission::Read, &[]));
-        StoredDocument {
-            path: path.to_owned(),
-            version: node.map_or(ABSENT, |node| node.stat().version),
-            text: node.map(|node| node.data().unwrap_or_default().to_vec().into()),
+impl Document {
+    /// Checks the path, and that the caller may read it. `field` is the part of the request that names it.
+    pub(super) fn find(server: &InstanceServer, field: &str, text: &str) -> Result<Document, ApiError> {
+        let path: Arc<str> = format!("/{}", text.trim_start_matches('/')).into();
+        let namespace = server.namespace()?;
+        if !namespace.is_public() {
+            let expected = "outside `public`, expected `/dubbo/config/GROUP/DATA_ID`, `/dubbo/mapping/INTERFACE` or \
+                            `/dubbo/metadata/APPLICATION/REVISION`";
+            let names = ConfigId::of_path(&path).filter(|_| path.starts_with("/dubbo/"));
+            let names = names.ok_or_else(|| ApiError::field(field, expected))?;
+            let id = ConfigId::new(&namespace, &names.group, &names.data_id)?;
+            server.caller.check_reading(&namespace, &id.path())?;
+            return Ok(Document { path, config: Some(id) });
         }
-    })
+        server.caller.check_reading(PUBLIC_NAMESPACE, &path)?;
+        let is_document = path::parent(&path).split('/').skip(2).any(is_document_directory);
+        if !is_document || !path::is_valid(&path) || path.matches('/').count() > MAX_LEVELS {
+            let expected = "expected a path below `/ROOT/config`, `/ROOT/mapping` or `/ROOT/metadata`";
+            return Err(ApiError::field(field, expected));
+        }
+        let is_its_node = |id: &ConfigId| server.member().read(|state| id.history_path(state)) == *path;
+        let config = ConfigId::of_path(&path).filter(|id| path.starts_with("/dubbo/config/") && is_its_node(id));
+        Ok(Document { path, config })
+    }
+
+    /// The config, unless the document is a node.
+    fn record(&self) -> Option<&ConfigId> {
+        self.config.as_ref().filter(|id| !id.namespace.is_public())
+    }
+
+    /// Its path in the tree, if it has one.
+    pub(super) fn node(&self) -> Option<&str> {
+        self.record().is_none().then_some(&self.path)
+    }
+
+    /// The command that has last changed it; 0 if it does not exist.
+    pub(super) fn revision(&self, state: &State) -> i64 {
+        match self.record() {
+            Some(id) => id.record_changed(state).map_or(0, |zxid| zxid.0),
+            None => state.node(&self.path).map_or(0, |node| node.stat().mzxid.0),
+        }
+    }
+
+    /// The version for all clients.
+    pub(super) fn read(&self, state: &State) -> StoredDocument {
+        let stored = match self.record() {
+            Some(id) => Config::read(state, id).ok().and_then(|config| {
+                // A record does not count its changes, but its latest command identifies a version just as well.
+                let version = (config.changed.0 & i64::from(i32::MAX)) as i32;
+                Some((version, config.current?.version.content))
+            }),
+            None => {
+                let node = state.node(&self.path);
+                node.filter(|node| node.permits(Permission::Read, &[]))
+                    .map(|node| (node.stat().version, node.data().unwrap_or_default().to_vec().into()))
+            }
+        };
+        let (version, text) = stored.unzip();
+        StoredDocument {
+            path: self.path.to_string(),
+            version: version.unwrap_or(ABSENT),
+            text,
+        }
+    }
+
+    /// Applications write their mappings and metadata. Rules and configs need an operator.
+    fn check_writing(&self, caller: &Caller) -> Result<(), ApiError> {
+        let (namespace, path, is_config) = match self.record() {
+            Some(id) => {
+                let is_metadata = self.path.starts_with("/dubbo/metadata/") && id.may_be_metadata_document();
+                (&*id.namespace, id.path(), !id.is_generated() && !is_metadata)
+            }
+            None => (PUBLIC_NAMESPACE, self.path.to_string(), self.path.contains("/config/")),
+        };
+        let role = if is_config { Role::Operator } else { Role::Client };
+        Ok(caller.assume(role, "write", &path)?.check_path(namespace, &path)?)
+    }
 }
 
 /// Reads a document.
@@ -86,12 +137,12 @@ pub(super) fn read(member: &MemberHandle, path: &str) -> StoredDocument {
     get,
     path = "/v1/documents/{*path}",
     operation_id = "get_document",
-    params(("path" = String, Path)),
+    params(("path" = String, Path), NamespaceQuery),
     responses((status = 200, description = "The document.", body = StoredDocument)),
 )]
 pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
-    let path = document_path(&server.caller, "path", &decode_path(path)?)?;
-    Ok(Json(read(server.member(), &path)))
+    let document = Document::find(&server, "path", &decode_path(path)?)?;
+    Ok(Json(server.member().read(|state| document.read(state))))
 }
 
 /// Writes a document.
@@ -99,7 +150,7 @@ pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<S
     put,
     path = "/v1/documents/{*path}",
     operation_id = "put_document",
-    params(("path" = String, Path), WriteCondition),
+    params(("path" = String, Path), NamespaceQuery, WriteCondition),
     request_body(content = String, content_type = "text/plain"),
     responses((status = 204, description = "The document was written.")),
 )]
@@ -110,11 +161,13 @@ pub(super) async fn put(
     body: Body,
 ) -> Result<StatusCode, ApiError> {
     let data = read_limited_body(body, MAX_CONFIG_BYTES).await?.to_vec();
-    let path = writable_path(&server.caller, path)?;
+    let document = Document::find(&server, "path", &decode_path(path)?)?;
+    document.check_writing(&server.caller)?;
     let expected = query?.version;
-    match server.member().read(|state| config_at(state, &path)) {
-        Some(id) => write_config(&server, id, &path, Some(data.into()), expected).await?,
-        None => write_node(&server, path, data, expected).await?,
+    match &document.config {
+        Some(id) if document.node().is_none() => write_record(&server, &document, id, data.into(), expected).await?,
+        Some(id) => write_config(&server, id.clone(), &document.path, Some(data.into()), expected).await?,
+        None => write_node(&server, document.path, data, expected).await?,
     }
     Ok(StatusCode::NO_CONTENT)
 }
@@ -124,16 +177,52 @@ pub(super) async fn put(
     delete,
     path = "/v1/documents/{*path}",
     operation_id = "delete_document",
-    params(("path" = String, Path)),
+    params(("path" = String, Path), NamespaceQuery),
     responses((status = 204, description = "The document was deleted.")),
 )]
 pub(super) async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
-    let path = writable_path(&server.caller, path)?;
-    match server.member().read(|state| config_at(state, &path)) {
-        Some(id) => write_config(&server, id, &path, None, None).await?,
-        None => delete_node(&server, path).await?,
+    let document = Document::find(&server, "path", &decode_path(path)?)?;
+    document.check_writing(&server.caller)?;
+    match &document.config {
+        Some(id) if document.node().is_none() => {
+            server.catch_up().await?;
+            if server.member().read(|state| document.revision(state)) == 0 {
+                return Err(ApiError::not_found(format!("there is no document `{}`", document.path)));
+            }
+            write_record(&server, &document, id, ContentBytes::default(), None).await?;
+        }
+        Some(id) => write_config(&server, id.clone(), &document.path, None, None).await?,
+        None => delete_node(&server, document.path).await?,
     }
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Writes a document outside `public`, as a Nacos client would. Empty content deletes it.
+async fn write_record(
+    server: &InstanceServer,
+    document: &Document,
+    id: &ConfigId,
+    content: ContentBytes,
+    expected: Option<i32>,
+) -> Result<(), ApiError> {
+    let mut replaced_md5 = None;
+    if let Some(expected) = expected {
+        server.catch_up().await?;
+        let present = server.member().read(|state| document.read(state));
+        if present.version != expected {
+            return Err(changed_by_another_client());
+        }
+        replaced_md5 = Some(content_md5(&present.text.unwrap_or_default()));
+    }
+    let publication = Publication {
+        audience: None,
+        patch: (!content.is_empty()).then(|| ConfigPatch::of_content(content)),
+        replaced_md5,
+    };
+    match server.catalog().publish(&server.caller, id, &publication).await {
+        Err(CatalogError::Replaced(_)) => Err(changed_by_another_client()),
+        published => Ok(published?),
+    }
 }
 
 /// Writes or deletes the text of a configuration. Its attributes stay.
@@ -188,7 +277,8 @@ async fn write_node(
     expected: Option<i32>,
 ) -> Result<(), ApiError> {
     let mut written = Err(RejectionReason::NodeExists);
-    if expected.map_or_else(|| revision(server.member(), &path) == 0, |version| version == ABSENT) {
+    let is_missing = || server.member().read(|state| state.node(&path).is_none());
+    if expected.map_or_else(is_missing, |version| version == ABSENT) {
         let create = WriteOp::CreateWithParents {
             path: path.clone(),
             data: Some(data.clone()),
@@ -238,18 +328,4 @@ fn changed_by_another_client() -> ApiError {
         StatusCode::PRECONDITION_FAILED,
         "another client has changed the document; read it again",
     )
-}
-
-/// Applications write their mappings and metadata. Rules and configurations need an operator.
-fn writable_path(caller: &Caller, path: PathName) -> Result<Arc<str>, ApiError> {
-    let path = document_path(caller, "path", &decode_path(path)?)?;
-    let role = if path.contains("/config/") {
-        Role::Operator
-    } else {
-        Role::Client
-    };
-    caller
-        .assume(role, "write", &path)?
-        .check_path(PUBLIC_NAMESPACE, &path)?;
-    Ok(path)
 }

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orana_access::ProtocolKind;
-use orana_catalog::{CatalogError, ConfigListener, ConfigSubscription, ListReader, Listing, ListingSubscription};
+use orana_catalog::{CatalogError, ListReader, Listing, ListingSubscription};
 use orana_member::{
     ClientShare, MemberHandle, PendingWakeups, Reservation, WatchEvent, WatchHandle, WatchKind, WatchObserver,
 };
 use orana_state::ServiceDirectory;
 use tokio::sync::Notify;
 
+use super::document_topic::DocumentTopic;
+use super::documents::Document;
 use super::instance_list::{encode, encode_since, to_json};
 use super::instance_server::InstanceServer;
-use super::new_instance::service_directory;
-use super::{documents, interfaces};
+use super::interfaces::RegistryRoot;
 use crate::http::ApiError;
 
 /// Something that the client follows.
@@ -22,7 +22,7 @@ pub(super) struct Topic {
     /// As the client has written it.
     pub(super) name: Box<str>,
     /// The revision that the client has.
-    pub(super) sent: Option<i64>,
+    sent: Option<i64>,
     source: TopicSource,
     _reservation: Reservation,
 }
@@ -30,12 +30,8 @@ pub(super) struct Topic {
 enum TopicSource {
     List(WatchedList),
     /// The names of the interfaces below this directory.
-    Interfaces(Box<str>),
-    Document {
-        path: Arc<str>,
-        /// Shows the client among the listeners of a configuration.
-        _listener: Option<ConfigSubscription>,
-    },
+    Interfaces(RegistryRoot),
+    Document(DocumentTopic),
 }
 
 struct WatchedList {
@@ -76,6 +72,12 @@ impl NodeWatches {
         }
     }
 
+    fn watch(&self, node: Option<&str>) {
+        if let Some(path) = node {
+            self.handle.add(path, WatchKind::Persistent);
+        }
+    }
+
     /// Completes after a change since the previous call.
     pub(super) async fn changed(&self) {
         self.changes.0.notified().await;
@@ -94,17 +96,17 @@ impl Topic {
                 WatchedList::subscribe(server, share, service, ListReader::DubboApplications)?
             }
             Some(("interfaces", root)) => {
-                interfaces::check_root(&server.caller, "topics", root)?;
-                nodes.handle.add(root, WatchKind::Persistent);
-                TopicSource::Interfaces(root.into())
+                let root = RegistryRoot::new(server, "topics", root)?;
+                // Other namespaces have no node. A stream reads its topics again with each keepalive.
+                nodes.watch(root.node());
+                TopicSource::Interfaces(root)
             }
             Some(("document", path)) => {
-                let path = documents::document_path(&server.caller, "topics", path)?;
-                nodes.handle.add(&path, WatchKind::Persistent);
-                TopicSource::Document {
-                    _listener: show_as_listener(server, share, &path)?,
-                    path,
-                }
+                let document = Document::find(server, "topics", path)?;
+                nodes.watch(document.node());
+                let changes = nodes.changes.clone();
+                let on_change = move || changes.0.notify_one();
+                TopicSource::Document(DocumentTopic::subscribe(server, share, document, on_change)?)
             }
             _ => {
                 return Err(ApiError::field(
@@ -128,8 +130,27 @@ impl Topic {
                 list.listing = list.subscription.listing();
                 list.listing.revision
             }
-            TopicSource::Interfaces(root) => interfaces::revision(member, root),
-            TopicSource::Document { path, .. } => documents::revision(member, path),
+            TopicSource::Interfaces(root) => root.revision(member),
+            TopicSource::Document(document) => document.read(self.sent),
+        }
+    }
+
+    /// The revision that the client has.
+    pub(super) fn sent(&self) -> Option<i64> {
+        self.sent
+    }
+
+    pub(super) fn set_sent(&mut self, revision: Option<i64>) {
+        self.sent = revision;
+        if let Some(document) = self.document() {
+            document.record_sent(revision);
+        }
+    }
+
+    pub(super) fn document(&self) -> Option<&DocumentTopic> {
+        match &self.source {
+            TopicSource::Document(document) => Some(document),
+            _ => None,
         }
     }
 
@@ -147,14 +168,14 @@ impl Topic {
     }
 
     /// The data of an event for the latest reading.
-    pub(super) fn encode(&self, server: &InstanceServer, has_deltas: bool) -> Bytes {
-        match &self.source {
+    pub(super) fn encode(&mut self, server: &InstanceServer, has_deltas: bool) -> Bytes {
+        match &mut self.source {
             TopicSource::List(list) if list.reader == ListReader::Http && !has_deltas => {
                 encode(server.catalog(), &list.listing).into()
             }
             TopicSource::List(list) => encode_since(server.catalog(), list.base.as_deref(), &list.listing, list.reader),
-            TopicSource::Interfaces(root) => to_json(&interfaces::read(server.member(), root)).into(),
-            TopicSource::Document { path, .. } => to_json(&documents::read(server.member(), path)).into(),
+            TopicSource::Interfaces(root) => to_json(&root.read(server.member())).into(),
+            TopicSource::Document(document) => to_json(&document.take_unsent()).into(),
         }
     }
 
@@ -191,7 +212,7 @@ impl WatchedList {
         service: &str,
         reader: ListReader,
     ) -> Result<TopicSource, ApiError> {
-        let directory = service_directory("topics", service)?;
+        let directory = server.service_directory("topics", service)?;
         let mut subscription = server.catalog().subscribe(&server.caller, share, &directory)?;
         Ok(TopicSource::List(WatchedList {
             reader,
@@ -201,28 +222,4 @@ impl WatchedList {
             skipped: None,
         }))
     }
-}
-
-fn show_as_listener(
-    server: &InstanceServer,
-    share: &ClientShare,
-    path: &str,
-) -> Result<Option<ConfigSubscription>, ApiError> {
-    let Some(config) = server.member().read(|state| documents::config_at(state, path)) else {
-        return Ok(None);
-    };
-    let listener = Arc::new(ConfigListener {
-        protocol: ProtocolKind::Http,
-        address: server.client,
-        label: server.label(),
-        is_current: true,
-        client: None,
-    });
-    Ok(Some(server.catalog().listen(
-        &server.caller,
-        share,
-        &config,
-        listener,
-        || {},
-    )?))
 }

@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
@@ -18,12 +19,14 @@ use axum::response::{IntoResponse, Response, Sse};
 use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use orana_access::Role;
+use orana_api::instances::TopicPosition;
 use orana_state::Zxid;
 use serde::Deserialize;
 use tokio::sync::watch;
 
+use super::document_topic::DocumentTopic;
 use super::event_topic::{NodeWatches, Topic};
-use super::instance_server::InstanceServer;
+use super::instance_server::{InstanceServer, NamespaceQuery, ReportedIdentity};
 use super::open_streams::StreamEntry;
 use super::operator;
 use super::shared_lease::LeaseBinding;
@@ -53,6 +56,11 @@ pub(super) struct EventQuery {
     deltas: bool,
     /// The path of a lease that the stream belongs to.
     lease: Option<String>,
+    /// The name of the client's application.
+    application: Option<String>,
+    /// The IP address by which canary releases and rollouts select the client; that of the connection if absent.
+    #[param(value_type = Option<String>)]
+    address: Option<IpAddr>,
 }
 
 /// The events of one client.
@@ -88,7 +96,7 @@ struct DueEvents {
     get,
     path = "/v1/events",
     operation_id = "subscribe_to_topics",
-    params(EventQuery),
+    params(NamespaceQuery, EventQuery),
     responses(
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
@@ -120,10 +128,12 @@ pub(super) async fn subscribe_to_topics(
     for topic in &mut stream.topics {
         let revision = topic.read(stream.server.member());
         if is_behind {
-            topic.sent = last;
+            topic.set_sent(last);
+        } else if topic.document().is_some_and(DocumentTopic::may_have_gone_back) {
+            // The last ID does not tell which version the client has, so it gets the present one again.
         } else if revision >= Zxid::ORIGIN.0 && Some(revision) <= complete {
             // A lower revision is provisional, or that of something removed, which the client may have missed.
-            topic.sent = Some(revision);
+            topic.set_sent(Some(revision));
         }
         if Some(revision) >= last {
             complete = last.map(|last| last.saturating_sub(1));
@@ -135,13 +145,14 @@ pub(super) async fn subscribe_to_topics(
 /// Follows topics from known revisions.
 ///
 /// The body has the topics, each with the revision that the client has, or `null`. Without topics, the stream
-/// only shows whether the connection works.
+/// only shows whether the connection works. A client that could not use a revision of a config reports that by opening
+/// its stream again, with `{"revision": 12, "rejected": "REASON"}` in place of the revision.
 #[utoipa::path(
     post,
     path = "/v1/events",
     operation_id = "watch_revisions",
-    params(EventQuery),
-    request_body = BTreeMap<String, Option<i64>>,
+    params(NamespaceQuery, EventQuery),
+    request_body = BTreeMap<String, TopicPosition>,
     responses(
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
@@ -152,18 +163,25 @@ pub(super) async fn watch_revisions(
     body: Body,
 ) -> Result<Response, ApiError> {
     let body = read_body(body).await?;
-    let revisions: BTreeMap<String, Option<i64>> = serde_json::from_slice(&body).map_err(|error| {
+    let positions: BTreeMap<String, Option<TopicPosition>> = serde_json::from_slice(&body).map_err(|error| {
         let detail =
             format!("expected a JSON object such as {{\"service:shop\": 12, \"service:cart\": null}}: {error}");
         ApiError::new(StatusCode::BAD_REQUEST, detail)
     })?;
-    server
-        .catch_up_with(revisions.values().copied().flatten().max())
-        .await?;
-    let names = revisions.keys().map(String::as_str).collect();
+    let latest = positions.values().flatten().map(TopicPosition::revision).max();
+    server.catch_up_with(latest).await?;
+    let names = positions.keys().map(String::as_str).collect();
     let mut stream = EventStream::new(server, names, &query?.0).await?;
-    for (topic, revision) in stream.topics.iter_mut().zip(revisions.values()) {
-        topic.sent = *revision;
+    for (topic, position) in stream.topics.iter_mut().zip(positions.values()) {
+        topic.set_sent(position.as_ref().map(TopicPosition::revision));
+        if let (Some(document), Some(TopicPosition::Rejected { revision, rejected })) = (topic.document(), position) {
+            document.record_rejection(*revision, rejected);
+        }
+    }
+    // A rollback lowers the revision, so the client's revisions do not show whether this member has missed one.
+    let mut documents = stream.topics.iter().filter_map(Topic::document);
+    if documents.any(DocumentTopic::gets_canary) {
+        stream.server.catalog().prepare_config_read().await?;
     }
     Ok(stream.into_response())
 }
@@ -172,6 +190,10 @@ impl EventStream {
     async fn new(mut server: InstanceServer, names: Vec<&str>, query: &EventQuery) -> Result<EventStream, ApiError> {
         // Unlike the topics of operators on the same route, these carry exact content.
         server.caller = server.caller.assume(Role::Reader, "subscribe", "/v1/events")?;
+        server.identity = ReportedIdentity {
+            application: query.application.clone().unwrap_or_default(),
+            address: query.address,
+        };
         if names.len() > MAX_TOPICS {
             return Err(ApiError::field("topics", format_args!("expected at most {MAX_TOPICS}")));
         }
@@ -270,9 +292,9 @@ impl EventStream {
             let revision = topic.read(server.member());
             if revision > complete && !is_provisional {
                 has_later = true;
-            } else if server.is_news(topic.sent, revision) {
+            } else if server.is_news(topic.sent(), revision) {
                 changed.push((revision, topic));
-            } else if topic.sent == Some(revision) {
+            } else if topic.sent() == Some(revision) {
                 if !self.has_started {
                     record_read(topic);
                 }
@@ -292,7 +314,7 @@ impl EventStream {
                 has_later = true;
                 break;
             }
-            topic.sent = Some(revision);
+            topic.set_sent(Some(revision));
             let data = topic.encode(server, self.has_deltas);
             bytes += data.len();
             if data.len() > MAX_EVENT_BYTES {

@@ -1,5 +1,5 @@
 //! `/v1/imports`: what `orana import` needs besides the ports of the clients: copies of live registrations in
-//! another registry, and a journal of what it has written, which this server does not interpret.
+//! another registry, and a checkpoint of what it has written, which this server does not interpret.
 
 use axum::Json;
 use axum::body::Body;

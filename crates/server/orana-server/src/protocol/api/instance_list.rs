@@ -16,8 +16,7 @@ use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, PathName, decode_path};
-use super::new_instance::service_directory;
+use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
 use crate::config::parse_duration;
 use crate::http::ApiError;
 
@@ -42,7 +41,7 @@ pub(super) struct ListQuery {
     get,
     path = "/v1/instances/{service}",
     operation_id = "read_instances",
-    params(("service" = String, Path), ListQuery),
+    params(("service" = String, Path), NamespaceQuery, ListQuery),
     responses(
         (status = 200, description = "The list.", body = InstanceList),
         (status = 304, description = "The list has not changed."),
@@ -54,7 +53,7 @@ pub(super) async fn list(
     query: Result<Query<ListQuery>, QueryRejection>,
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let directory = service_directory("service", &decode_path(service)?)?;
+    let directory = server.service_directory("service", &decode_path(service)?)?;
     let Query(query) = query?;
     let wait = match &query.wait {
         Some(wait) => parse_duration(wait, &(Duration::ZERO..=MAX_WAIT))

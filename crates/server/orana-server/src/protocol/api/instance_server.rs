@@ -1,24 +1,27 @@
 //! What the requests of applications use of the server.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Instant;
 
 use axum::extract::path::ErrorKind;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{ConnectInfo, FromRequestParts, Path};
+use axum::extract::{ConnectInfo, FromRequestParts, Path, Query};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_catalog::{Catalog, ClientLabel, ListRead};
+use orana_core::{Address, NamespaceId};
 use orana_member::MemberHandle;
 use orana_operations::Operations;
 use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, ServiceDirectory, is_provisional_revision};
+use serde::Deserialize;
 use tokio::sync::watch;
 
 use super::granted_leases::GrantedLeases;
 use super::imports::CopyTranslators;
 use super::limits::ApiLimits;
+use super::new_instance::service_directory;
 use super::open_streams::OpenStreams;
 use crate::http::{ApiError, HttpConnection};
 use crate::traffic::TrafficCounters;
@@ -42,6 +45,25 @@ pub(super) struct InstanceServer {
     pub(super) caller: Caller,
     pub(super) client: SocketAddr,
     user_agent: Option<HeaderValue>,
+    /// As the parameter `namespace` spells it.
+    namespace: String,
+    /// What the client of a stream says about itself.
+    pub(super) identity: ReportedIdentity,
+}
+
+/// The parameter that all requests for instances, interfaces and documents have.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct NamespaceQuery {
+    /// The ID of the namespace; `public` if absent.
+    namespace: Option<String>,
+}
+
+#[derive(Default)]
+pub(super) struct ReportedIdentity {
+    pub(super) application: String,
+    /// Behind NAT or a proxy, this differs from the address of the connection.
+    pub(super) address: Option<IpAddr>,
 }
 
 impl FromRequestParts<Arc<InstanceApi>> for InstanceServer {
@@ -57,7 +79,10 @@ impl FromRequestParts<Arc<InstanceApi>> for InstanceServer {
             .ok_or(AccessDenied::Anonymous(Role::Viewer))?;
         let connection = parts.extensions.get::<ConnectInfo<HttpConnection>>();
         let client = connection.map_or((caller.origin().address, 0).into(), |connection| connection.client);
+        let Query(NamespaceQuery { namespace }) = Query::try_from_uri(&parts.uri)?;
         Ok(InstanceServer {
+            namespace: namespace.unwrap_or_default(),
+            identity: ReportedIdentity::default(),
             api: api.clone(),
             caller: caller.clone(),
             client,
@@ -83,7 +108,26 @@ impl InstanceServer {
 
     pub(super) fn label(&self) -> ClientLabel {
         let agent = self.user_agent.as_ref().and_then(|agent| agent.to_str().ok());
-        ClientLabel::new("", agent.unwrap_or_default())
+        ClientLabel::new(&self.identity.application, agent.unwrap_or_default())
+    }
+
+    /// The IP address that canary releases select the client by.
+    pub(super) fn reported_host(&self) -> String {
+        let address = self.identity.address.unwrap_or(self.client.ip());
+        Address::new(address.to_canonical().to_string(), 0).host.into_owned()
+    }
+
+    /// The namespace of the request.
+    pub(super) fn namespace(&self) -> Result<NamespaceId, ApiError> {
+        NamespaceId::parse(&self.namespace).map_err(|error| ApiError::field("namespace", error))
+    }
+
+    /// The directory of a service in the namespace of the request. `field` is the part of the request that names it.
+    pub(super) fn service_directory(&self, field: &str, service: &str) -> Result<ServiceDirectory, ApiError> {
+        Ok(ServiceDirectory {
+            namespace: self.namespace()?,
+            ..service_directory(field, service)?
+        })
     }
 
     /// Records that the client has the list of this revision. `port` is 0 if it polls.

@@ -19,8 +19,8 @@ use orana_core::Address;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, decode_path};
-use super::new_instance::{InstanceOwner, NewInstance, check_name, service_directory};
+use super::instance_server::{InstanceServer, NamespaceQuery, decode_path};
+use super::new_instance::{InstanceOwner, NewInstance, check_name};
 use super::shared_lease::LeaseToken;
 use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
@@ -50,6 +50,7 @@ pub(super) struct DeregisterQuery {
     post,
     path = "/v1/instances",
     operation_id = "register_instance",
+    params(NamespaceQuery),
     request_body = InstanceRequest,
     responses(
         (status = 200, description = "The instance was updated.", body = RegisteredInstance),
@@ -57,7 +58,14 @@ pub(super) struct DeregisterQuery {
     ),
 )]
 pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
-    let instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
+    let mut instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
+    let namespace = server.namespace()?;
+    let query = if namespace.is_public() {
+        String::new()
+    } else {
+        format!("?namespace={namespace}")
+    };
+    instance.directory.namespace = namespace;
     let names = [&*instance.service_name, &instance.id].map(encode_segment);
     let location = format!("/v1/instances/{}", names.join("/"));
     let mut response = RegisteredInstance {
@@ -65,11 +73,11 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
         lease: None,
         ttl: None,
     };
-    // A shared lease stands for a client. Otherwise only the id tells clients apart.
+    // A shared lease identifies a client. Without one, only the ID distinguishes clients.
     let mut client = None;
     let owner = match instance.owner {
         InstanceOwner::Ttl(ttl) => {
-            response.lease = Some(format!("{location}/lease"));
+            response.lease = Some(format!("{location}/lease{query}"));
             response.ttl = Some(format_duration(ttl));
             RegistrationOwner::OwnLease {
                 period_ms: ttl.as_millis() as u32,
@@ -90,7 +98,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     };
     let is_new = server.catalog().register(&server.caller, registration).await?;
     let status = if is_new { StatusCode::CREATED } else { StatusCode::OK };
-    Ok((status, [(header::LOCATION, location)], Json(response)).into_response())
+    Ok((status, [(header::LOCATION, location + &query)], Json(response)).into_response())
 }
 
 /// Renews the lease of an instance.
@@ -98,7 +106,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     put,
     path = "/v1/instances/{service}/{id}/lease",
     operation_id = "renew_instance",
-    params(("service" = String, Path), ("id" = String, Path)),
+    params(("service" = String, Path), ("id" = String, Path), NamespaceQuery),
     responses((status = 204, description = "The lease was renewed.")),
 )]
 pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
@@ -134,7 +142,7 @@ pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<
     delete,
     path = "/v1/instances/{service}/{id}",
     operation_id = "deregister_instance",
-    params(("service" = String, Path), ("id" = String, Path), DeregisterQuery),
+    params(("service" = String, Path), ("id" = String, Path), NamespaceQuery, DeregisterQuery),
     responses((status = 204, description = "The instance was removed.")),
 )]
 pub(super) async fn deregister(
@@ -173,7 +181,7 @@ pub(super) async fn deregister(
     match catalog.withdraw(&server.caller, &request, &holders).await? {
         DeregistrationOutcome::Removed => Ok(StatusCode::NO_CONTENT),
         DeregistrationOutcome::NotRegistered => Err(not_registered(&key, "nothing was removed")),
-        // Clients that repeat their own deregistration take 404 as success.
+        // Clients that repeat their own deregistration treat 404 as success.
         DeregistrationOutcome::Rejected(reason) => Err(ApiError::not_found(reason.to_string())),
     }
 }
@@ -201,11 +209,11 @@ fn not_registered(key: &RegistrationKey, consequence: &str) -> ApiError {
 
 fn instance_key(server: &InstanceServer, path: InstancePath) -> Result<RegistrationKey, ApiError> {
     let (service, id) = decode_path(path)?;
-    // The ids in directories of Dubbo are URLs, which can be longer.
+    // The IDs in Dubbo directories are URLs, which can be longer.
     if !service.starts_with('/') {
         check_name("id", &id)?;
     }
-    let directory = service_directory("service", &service)?;
+    let directory = server.service_directory("service", &service)?;
     let key = registration_key(directory, &id, None);
     if !server.caller.may_write(&key.namespace, &key.directory) {
         server.catalog().check_own_registration(&server.caller, &key)?;

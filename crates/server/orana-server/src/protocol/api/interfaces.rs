@@ -4,16 +4,15 @@
 use axum::Json;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
-use orana_access::Caller;
 use orana_api::instances::InterfaceList;
+use orana_core::NamespaceId;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Permission, path};
 use serde::Deserialize;
 
 use super::documents::is_document_directory;
-use super::instance_server::InstanceServer;
+use super::instance_server::{InstanceServer, NamespaceQuery};
 use crate::http::ApiError;
 
 /// The parameters of the request.
@@ -29,7 +28,7 @@ pub(super) struct InterfaceQuery {
     get,
     path = "/v1/interfaces",
     operation_id = "list_interfaces",
-    params(InterfaceQuery),
+    params(NamespaceQuery, InterfaceQuery),
     responses((status = 200, description = "The interfaces.", body = InterfaceList)),
 )]
 pub(super) async fn list(
@@ -38,37 +37,77 @@ pub(super) async fn list(
 ) -> Result<Json<InterfaceList>, ApiError> {
     let Query(query) = query?;
     let root = query.root.as_deref().unwrap_or(tree::DEFAULT_ROOT);
-    check_root(&server.caller, "root", root)?;
-    Ok(Json(read(server.member(), root)))
+    Ok(Json(RegistryRoot::new(&server, "root", root)?.read(server.member())))
 }
 
-/// Checks the directory of a registry. `field` is the part of the request that names it.
-pub(super) fn check_root(caller: &Caller, field: &str, root: &str) -> Result<(), ApiError> {
-    caller.check_reading(PUBLIC_NAMESPACE, root)?;
-    if root.len() > 1 && path::is_valid(root) {
-        return Ok(());
+/// The directory of a Dubbo registry in one namespace.
+pub(super) struct RegistryRoot {
+    namespace: NamespaceId,
+    path: Box<str>,
+}
+
+impl RegistryRoot {
+    /// Checks the directory, and that the caller may read it. `field` is the part of the request that names it.
+    pub(super) fn new(server: &InstanceServer, field: &str, root: &str) -> Result<RegistryRoot, ApiError> {
+        let namespace = server.namespace()?;
+        server.caller.check_reading(&namespace, root)?;
+        if root.len() > 1 && path::is_valid(root) {
+            let path = root.into();
+            return Ok(RegistryRoot { namespace, path });
+        }
+        Err(ApiError::field(field, "expected a directory such as `/dubbo`"))
     }
-    Err(ApiError::field(field, "expected a directory such as `/dubbo`"))
-}
 
-/// The command that has last added or removed a name; 0 if the directory does not exist.
-pub(super) fn revision(member: &MemberHandle, root: &str) -> i64 {
-    member.read_instances(|state| state.node(root).map_or(0, |node| state.revision_of(node.stat().pzxid)))
-}
+    /// Its node. Only the namespace `public` is in the tree.
+    pub(super) fn node(&self) -> Option<&str> {
+        self.namespace.is_public().then_some(&self.path)
+    }
 
-/// Reads the names. An interface can be listed before it has a provider.
-pub(super) fn read(member: &MemberHandle, root: &str) -> InterfaceList {
-    let mut interfaces: Vec<String> = member.read_instances(|state| {
-        let root = state.node(root).filter(|root| root.permits(Permission::Read, &[]));
-        let children = root.iter().flat_map(|root| root.children());
-        children
-            .filter_map(|child| tree::interface_of_node(&child.name()))
-            .filter(|name| !is_document_directory(name))
-            .collect()
-    });
-    interfaces.sort_unstable();
-    InterfaceList {
-        root: root.to_owned(),
-        interfaces,
+    /// The name of the directory below this one that contains `directory`.
+    fn child_name<'d>(&self, directory: &'d str) -> Option<&'d str> {
+        directory
+            .strip_prefix(&*self.path)?
+            .strip_prefix('/')?
+            .split('/')
+            .next()
+    }
+
+    /// A command that is no older than the last one that has added or removed a name; 0 if there are none.
+    pub(super) fn revision(&self, member: &MemberHandle) -> i64 {
+        member.read_instances(|state| {
+            let changed = match self.node() {
+                Some(root) => state.node(root).map(|node| node.stat().pzxid),
+                None => state
+                    .registration_directories(&self.namespace)
+                    .filter(|directory| self.child_name(directory).is_some())
+                    .filter_map(|directory| state.registrations_changed(&self.namespace, &directory))
+                    .max(),
+            };
+            changed.map_or(0, |zxid| state.revision_of(zxid))
+        })
+    }
+
+    /// Reads the names. An interface can be listed before it has a provider.
+    pub(super) fn read(&self, member: &MemberHandle) -> InterfaceList {
+        let mut interfaces: Vec<String> = member.read_instances(|state| match self.node() {
+            Some(root) => {
+                let root = state.node(root).filter(|root| root.permits(Permission::Read, &[]));
+                let children = root.iter().flat_map(|root| root.children());
+                children
+                    .filter_map(|child| tree::interface_of_node(&child.name()))
+                    .collect()
+            }
+            None => state
+                .registration_directories(&self.namespace)
+                .filter_map(|directory| tree::interface_of_node(self.child_name(&directory)?))
+                .collect(),
+        });
+        interfaces.retain(|name| !is_document_directory(name));
+        interfaces.sort_unstable();
+        interfaces.dedup();
+        InterfaceList {
+            root: self.path.to_string(),
+            interfaces,
+        }
     }
 }

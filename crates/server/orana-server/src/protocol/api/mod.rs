@@ -7,6 +7,7 @@
 mod backup;
 mod cluster;
 mod console;
+mod document_topic;
 mod documents;
 mod event_topic;
 mod events;
@@ -85,7 +86,10 @@ impl RouteContext for StatusReader {}
 /// A path that this function does not know needs a viewer, so a new page is closed by default.
 fn path_access(_: &Method, path: &str) -> PathAccess {
     // An old token must not prevent a new login.
-    let is_login = matches!(path, "/v1/session" | "/v1/setup");
+    let is_login = matches!(
+        path,
+        "/v1/session" | "/v1/session/oidc" | "/v1/session/oidc/callback" | "/v1/setup"
+    );
     if is_login || path.starts_with("/health/") || orana_console::is_public(path) {
         PathAccess::Public
     } else if path.starts_with("/v1/") && path != "/v1/" {
@@ -157,6 +161,11 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
         &parts.instances,
         RouteAccess::RoleButNoGuest(Viewer),
         routes!(operator::audit_stream::follow_audit),
+    );
+    api = api.add_handlers(
+        &parts.operations,
+        Viewer,
+        routes!(operator::service_metrics::service_metrics),
     );
     let api = add_application_routes(api, &parts.instances).finish();
 

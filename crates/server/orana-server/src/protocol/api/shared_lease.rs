@@ -76,10 +76,20 @@ impl LeaseToken {
             return Ok(self.id);
         }
         let member = server.member();
-        if member.minorities_may_register() && self.id == LeaseId::drawn(id_source(self.secret.to_be_bytes())) {
+        if member.minorities_may_register() && self.is_owner(self.stored_secret(member)) {
             return Ok(self.id);
         }
         Err(unknown_lease())
+    }
+
+    /// An ID has only 51 bits, so a GPU finds another secret for it within days. It therefore counts as proof only
+    /// while this member has no `stored` secret, that is, for a lease from the other side of a partition.
+    fn is_owner(self, stored: Option<[u8; 16]>) -> bool {
+        let secret = self.secret.to_be_bytes();
+        match stored {
+            Some(stored) => stored.ct_eq(&secret).into(),
+            None => self.id == LeaseId::drawn(id_source(secret)),
+        }
     }
 
     async fn exists(self, server: &InstanceServer) -> Result<bool, ApiError> {
@@ -330,6 +340,16 @@ fn token_in(path: LeasePath) -> Result<LeaseToken, ApiError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_that_only_matches_the_id_does_not_own_a_known_lease() {
+        let secret = 7_u128;
+        let id = LeaseId::drawn(id_source(secret.to_be_bytes()));
+        let token = LeaseToken { id, secret };
+        assert!(token.is_owner(None) && token.is_owner(Some(secret.to_be_bytes())));
+        assert!(!token.is_owner(Some([1; 16])));
+        assert!(!LeaseToken { id, secret: 8 }.is_owner(None));
+    }
 
     #[test]
     fn the_path_of_a_lease_identifies_it() {

@@ -1,4 +1,4 @@
-//! The rights of `dubbo://` clients. The protocol has no credentials, so a client is anonymous, or the user of its
+//! The permissions of `dubbo://` clients. The protocol has no credentials, so a client is anonymous, or the user of its
 //! certificate.
 
 use std::time::Duration;
@@ -36,6 +36,9 @@ pub(super) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Resu
     let checked = if is_write(method) {
         let node = RegistrationNode::from_url(url)?;
         let (directory, name) = path::split(&node.path).unwrap_or_default();
+        caller
+            .check_provider_application(PUBLIC_NAMESPACE, directory, name)
+            .map_err(exception::illegal_argument)?;
         caller.check_entry(DirectoryEntry {
             namespace: PUBLIC_NAMESPACE,
             directory,

@@ -1,7 +1,6 @@
 //! State shared by all `dubbo://` connections: the member, limits, counters and the session table.
 
 use std::collections::{BTreeSet, HashMap};
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -12,7 +11,7 @@ use orana_catalog::{
     SubscriptionTarget,
 };
 use orana_core::registry::tree;
-use orana_core::{LogThrottle, ServiceSelector};
+use orana_core::{ClientThrottle, ServiceSelector};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_rpc::dubbo::CallerConnection;
@@ -42,7 +41,7 @@ pub struct DubboAdapter {
     /// One task for each session.
     tasks: Mutex<JoinSet<()>>,
     /// Limits log lines about clients, by address.
-    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    log_throttle: Mutex<ClientThrottle>,
     id_counter: AtomicU64,
 }
 
@@ -60,7 +59,7 @@ impl DubboAdapter {
             sessions: Mutex::default(),
             subscribed_sessions: Mutex::default(),
             tasks: Mutex::default(),
-            log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
+            log_throttle: Mutex::new(ClientThrottle::for_log()),
             id_counter: AtomicU64::new(1),
         })
     }
@@ -86,7 +85,12 @@ impl DubboAdapter {
         if let Some(known) = sessions.get(&number) {
             return known.clone();
         }
-        let session = ClientSession::new(self.clone(), number, connection.address());
+        let session = ClientSession::new(
+            self.clone(),
+            number,
+            connection.address(),
+            caller.account().map(|_| caller.name()),
+        );
         sessions.insert(number, session.clone());
         drop(sessions);
         let (running, connection) = (session.clone(), connection.clone());
@@ -131,7 +135,7 @@ impl DubboAdapter {
         let _ = self.stopping.subscribe().wait_for(|stop| *stop).await;
     }
 
-    /// Logs an error of a client, rate-limited per client address.
+    /// Logs an error of a client, rate-limited per client address and in total.
     pub(super) fn log_client_error(&self, peer: std::net::SocketAddr, what: std::fmt::Arguments<'_>) {
         let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
         if let Some(withheld) = admitted {

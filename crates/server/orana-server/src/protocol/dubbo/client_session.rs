@@ -90,7 +90,12 @@ impl ClientSession {
         )
     }
 
-    pub(super) fn new(adapter: Arc<DubboAdapter>, number: u64, peer: SocketAddr) -> Arc<ClientSession> {
+    pub(super) fn new(
+        adapter: Arc<DubboAdapter>,
+        number: u64,
+        peer: SocketAddr,
+        account: Option<&str>,
+    ) -> Arc<ClientSession> {
         Arc::new_cyclic(|me| ClientSession {
             weak_self: me.clone(),
             id: number,
@@ -98,7 +103,7 @@ impl ClientSession {
             connected_at: orana_member::wall_time(),
             tracked: track_connection(&adapter, peer, me.clone()),
             share: adapter.member.subscription_budget().share(peer.ip()),
-            registrar: RegistrationWriter::new(adapter.member.clone(), peer.ip()),
+            registrar: RegistrationWriter::new(adapter.member.clone(), peer.ip(), account),
             adapter,
             state: Mutex::default(),
             write_lock: RwLock::default(),
@@ -219,8 +224,8 @@ impl ClientSession {
         Ok(())
     }
 
-    /// Runs the session until `closed` completes, with true if the client has fallen silent. `was_heard` says
-    /// whether the client has sent anything since the previous call.
+    /// Runs the session until `closed` completes, with true if the client has stopped sending heartbeats. `was_heard`
+    /// says whether the client has sent anything since the previous call.
     pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
         let (mut is_unresponsive, mut last_contact_at) = (false, Instant::now());
         let mut notifiers = tokio::task::JoinSet::new();
@@ -419,7 +424,7 @@ impl ClientSession {
                 );
             }
         }
-        // The lease of a silent client expires, unless many clients have fallen silent together.
+        // The lease of an unresponsive client expires, unless self-preservation keeps it.
         if let Some(lease) = lease.filter(|_| !stop && !is_unresponsive)
             && let Err(error) = self.registrar.revoke(lease.id).await
         {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_member::{MemberError, MemberHandle, UnknownOutcome};
+use orana_state::audit::USER_SCHEME;
 use orana_state::{
     AclEntry, ClientIdentities, ClientIdentity, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId,
     NodeLifetime, RejectionReason, State, WriteOp,
@@ -44,15 +45,20 @@ pub(super) struct RegistrationWriter {
 }
 
 impl RegistrationWriter {
-    pub(super) fn new(member: MemberHandle, peer: IpAddr) -> RegistrationWriter {
+    /// The writes are charged to `account`, if the client has one.
+    pub(super) fn new(member: MemberHandle, peer: IpAddr, account: Option<&str>) -> RegistrationWriter {
         let address = peer.to_canonical().to_string();
-        let identity = ClientIdentity {
-            scheme: "ip".into(),
-            id: address.as_str().into(),
+        let identity = |scheme: &str, id: &str| ClientIdentity {
+            scheme: scheme.into(),
+            id: id.into(),
         };
+        let user = account.map(|name| identity(USER_SCHEME, name));
         RegistrationWriter {
             member,
-            identities: Arc::from([identity]),
+            identities: [identity("dubbo", &address), identity("ip", &address)]
+                .into_iter()
+                .chain(user)
+                .collect(),
             data: address.into_bytes(),
         }
     }

@@ -34,7 +34,7 @@ fn adapter(member: &MemberHandle) -> Arc<DubboAdapter> {
 
 /// Opens a session that never closes.
 fn converse(adapter: &Arc<DubboAdapter>) -> Arc<ClientSession> {
-    let session = ClientSession::new(adapter.clone(), adapter.next_id(), ([127, 0, 0, 1], 1).into());
+    let session = ClientSession::new(adapter.clone(), adapter.next_id(), ([127, 0, 0, 1], 1).into(), None);
     tokio::spawn(session.clone().run(std::future::pending(), || true));
     session
 }

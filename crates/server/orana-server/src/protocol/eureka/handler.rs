@@ -1,4 +1,4 @@
-//! Answers one request. An account with patterns gets only the applications that it may see.
+//! Answers one request. An account with scopes gets only the applications that it may see.
 
 use std::collections::BTreeMap;
 use std::time::Instant;

@@ -7,6 +7,8 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind};
+use orana_catalog::protected_spelling;
+use orana_core::registry::tree;
 use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
@@ -25,7 +27,7 @@ use crate::admission::ClientRoute;
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The rights of one connection.
+/// The permissions of one connection.
 pub(super) struct ConnectionPermissions {
     caller: Mutex<Caller>,
     /// Spares the usual client all checks.
@@ -84,13 +86,17 @@ impl ConnectionPermissions {
 }
 
 impl ClientConnection {
-    /// Whether the rights of the client allow a request. `None` is a malformed one.
+    /// Whether the permissions of the client allow a request. `None` is a malformed one.
     pub(super) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
         if self.permissions.has_unbound_user.load(Relaxed) {
             self.permissions.has_unbound_user.store(false, Relaxed);
             let identities = self.queue.lock().identities.clone();
             self.accept(self.permissions.caller(), &identities);
         }
+        self.is_in_scope(request) && !request.is_some_and(|request| self.bypasses_acl_by_spelling(request))
+    }
+
+    fn is_in_scope(&self, request: Option<&ClientRequest<'_>>) -> bool {
         let Some(caller) = self.permissions.restricted_caller() else {
             return true;
         };
@@ -119,6 +125,27 @@ impl ClientConnection {
             .is_ok()
     }
 
+    /// Whether the request creates an application such as `BANK` beside a `bank` in which the client may not register.
+    fn bypasses_acl_by_spelling(&self, request: &ClientRequest<'_>) -> bool {
+        let created = request_permissions::created_paths(request);
+        let applications = Vec::from_iter(created.filter(|path| tree::is_application_directory(path)));
+        if applications.is_empty() {
+            return false;
+        }
+        let identities = self.queue.lock().identities.clone();
+        let protected = self
+            .adapter
+            .member
+            .read(|state| protected_spelling(state, &applications, &identities));
+        protected
+            .inspect(|other| {
+                self.log_client_error(format_args!(
+                    "request rejected: only the case differs from `{other}`, which an ACL protects"
+                ))
+            })
+            .is_some()
+    }
+
     /// The nodes of the session, if it came from a ZooKeeper. Its password then follows from its id, and proves nothing.
     fn paths_of_imported_session(&self) -> Option<Vec<Arc<str>>> {
         let lease = self.session.get()?.lease;
@@ -132,7 +159,7 @@ impl ClientConnection {
     pub(super) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
         let (known, super_digest) = (
             self.queue.lock().identities.clone(),
-            self.adapter.config.super_digest.as_deref(),
+            self.adapter.config.super_digest.as_ref(),
         );
         let Some(identities) = auth::authenticate(&known, request.scheme.as_deref(), request.auth, super_digest) else {
             return self.handle_login(xid, Err(AccessDenied::WrongCredentials));
@@ -145,7 +172,7 @@ impl ClientConnection {
             String::from_utf8_lossy(request.auth.unwrap_or_default()),
         );
         let (name, password) = proof.split_once(':').unwrap_or((&proof, ""));
-        let credentials = Credentials::Password(name.to_owned(), password.to_owned());
+        let credentials = Credentials::Password(name.to_owned(), password.into());
         // A connection has one account.
         if request.scheme.as_deref() != Some("digest")
             || caller.account().is_some()
@@ -273,8 +300,9 @@ impl ZooKeeperAdapter {
         self.connections.lock().values().cloned().collect()
     }
 
-    /// Ends the sessions of accounts that were removed or have a new password. If an account has only other rights,
-    /// its clients lose their connections, keep their sessions and log in again. Runs until the server stops.
+    /// Ends the sessions of accounts that were removed or have a new password. If an account only has different
+    /// permissions, its clients lose their connections, keep their sessions and log in again. Runs until the server
+    /// stops.
     pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>) {
         loop {
             tokio::time::sleep(ACCOUNT_CHECK_INTERVAL).await;

@@ -69,6 +69,19 @@ fn stays_open(caller: &Caller, path: &str) -> bool {
         || (!caller.may_write(PUBLIC_NAMESPACE, path) && caller.may_prepare_directory(PUBLIC_NAMESPACE, path))
 }
 
+/// Any client may create a config group as a directory, but Dubbo 2.7 reads the data of such a node as a global setting.
+/// The data is dropped instead of rejected, because Curator stores its IP address in each directory that it creates.
+pub(super) fn clear_foreign_groups(action: &mut CommandAction, may_write: impl Fn(&str) -> bool) {
+    for write in writes(action) {
+        if let WriteOp::Create { path, data, .. } | WriteOp::CreateWithParents { path, data, .. } = write
+            && resources::is_config_group(path)
+            && !may_write(path)
+        {
+            *data = Some(Vec::new());
+        }
+    }
+}
+
 /// Keeps shared nodes open. Returns a command that must precede the action, if one is needed.
 pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction) -> Option<Command> {
     for write in writes(action) {

@@ -1,12 +1,12 @@
 //! State shared by all ZooKeeper connections: the member, limits, counters and the connection table.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use orana_core::LogThrottle;
+use orana_core::ClientThrottle;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 
@@ -34,7 +34,7 @@ pub struct ZooKeeperAdapter {
     /// The accounts of the sessions that have logged in at this member.
     pub(super) session_accounts: Mutex<HashMap<orana_state::LeaseId, orana_access::Caller>>,
     /// Limits log lines about clients, by address.
-    log_throttle: Mutex<LogThrottle<IpAddr>>,
+    log_throttle: Mutex<ClientThrottle>,
     pub(crate) output_budget: Arc<OutputBudget>,
     /// True while a connection is closing to free queued output.
     evicting: AtomicBool,
@@ -65,7 +65,7 @@ impl ZooKeeperAdapter {
             list_readers: Mutex::default(),
             path_hasher: ahash::RandomState::new(),
             session_accounts: Mutex::default(),
-            log_throttle: Mutex::new(LogThrottle::new(Duration::from_secs(10))),
+            log_throttle: Mutex::new(ClientThrottle::for_log()),
             started: Instant::now(),
             stop_deadline: OnceLock::new(),
             next_id: AtomicU64::new(1),
@@ -121,7 +121,7 @@ impl ZooKeeperAdapter {
         }
     }
 
-    /// Logs an error of a client, rate-limited per client address.
+    /// Logs an error of a client, rate-limited per client address and in total.
     pub(super) fn log_client_error(&self, peer: SocketAddr, what: std::fmt::Arguments<'_>) {
         let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
         if let Some(withheld) = admitted {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use orana_core::Secret;
 use orana_state::{ClientIdentities, ClientIdentity};
 use sha1::{Digest, Sha1};
 
@@ -22,13 +23,13 @@ pub(super) fn authenticate(
     known: &ClientIdentities,
     scheme: Option<&str>,
     proof: Option<&[u8]>,
-    super_digest: Option<&str>,
+    super_digest: Option<&Secret>,
 ) -> Option<ClientIdentities> {
     match scheme? {
         "digest" => {
             let digest = digest(proof?);
             let mut more: Vec<ClientIdentity> = known.to_vec();
-            if super_digest == Some(&*digest) {
+            if super_digest == Some(&Secret::from(&*digest)) {
                 add(
                     &mut more,
                     ClientIdentity {
@@ -91,9 +92,9 @@ mod tests {
 
     #[test]
     fn the_super_digest_grants_superuser_permissions() {
-        let digest = Some("super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
-        let who =
-            authenticate(&Arc::from([]), Some("digest"), Some(b"super:test"), digest).expect("digest never fails");
+        let digest = Secret::from("super:D/InIHSb7yEEbrWz8b9l71RjZJU=");
+        let who = authenticate(&Arc::from([]), Some("digest"), Some(b"super:test"), Some(&digest))
+            .expect("digest never fails");
         assert!(who.iter().any(|one| &*one.scheme == "super"));
     }
 

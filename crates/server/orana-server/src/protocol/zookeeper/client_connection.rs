@@ -370,7 +370,6 @@ impl ClientConnection {
             identities,
             share: &self.share,
             permissions: &self.permissions,
-            max_watches: self.adapter.config.max_watches_per_connection,
             max_data_bytes: self.adapter.config.max_request_bytes,
         };
         match request {
@@ -474,7 +473,10 @@ impl Completion for ClientConnection {
             tracked.note_rejected_write();
         }
         // ZooKeeper's protocol has no place for the reason.
-        if matches!(error, MemberError::TooLarge(_) | MemberError::QuotaExceeded { .. }) {
+        if matches!(
+            error,
+            MemberError::TooLarge(_) | MemberError::AccountShareExceeded { .. } | MemberError::QuotaExceeded { .. }
+        ) {
             self.log_client_error(format_args!("{error}"));
         }
         let mut queue = self.queue.lock();

@@ -38,13 +38,13 @@ const TIME_SLICE: Duration = Duration::from_millis(1);
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which a closed connection waits for the client to close its side, too.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time without a reply after which a client is not in the middle of a series of requests.
+/// During shutdown, a client counts as idle once it has had no reply for this long.
 const DRAIN_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time after which a new client gets its session although there is no quorum. Most elections take less.
 const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
-/// The same if the others are frozen or cut off. This member needs more than a second to notice that.
+/// The same wait if the other members are frozen or partitioned, which takes more than a second to detect.
 const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
-/// Interval between two checks whether there is a quorum after that.
+/// How often a connection that is waiting for its session checks for quorum.
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for which a client that may hold a lock waits for a quorum. Then it tries another member.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -143,7 +143,7 @@ pub(super) async fn serve(opened: OpenedConnection, adapter: Arc<ZooKeeperAdapte
     );
     let stream = task.finish(reason, end_stream);
     if end_stream {
-        // On the heap, because this part would enlarge the state of each open connection.
+        // Boxed, because this future would otherwise enlarge the state of every open connection.
         let _ = tokio::time::timeout(LINGER_TIMEOUT, Box::pin(discard_input(stream.as_ref()))).await;
     }
 }
@@ -309,7 +309,7 @@ impl ConnectionTask {
         let handshake = (!self.handshake_done).then(|| self.accepted + self.adapter.config.handshake_timeout);
         let stalled = (status.backlogged && !self.flushed).then_some(self.progress + STALL_TIMEOUT);
         let flush = (status.close_state == CloseState::AfterFlush).then_some(self.flush_deadline());
-        // Only while the server itself is ready to read.
+        // This applies only while the server itself is ready to read.
         let unfinished = self
             .partial_since
             .filter(|_| status.has_capacity)
@@ -444,7 +444,8 @@ impl ConnectionTask {
         self.partial = bytes;
         self.partial.advance(used);
         if self.partial.len() < used {
-            // An idle connection holds no buffer, and a few bytes do not keep that of a large request.
+            // An idle connection holds no buffer, and a few leftover bytes must not keep a large request's buffer
+            // alive.
             self.partial = BytesMut::from(&self.partial[..]);
         }
         self.update_partial_since(used > 0);

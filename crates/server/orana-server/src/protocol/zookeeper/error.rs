@@ -36,6 +36,7 @@ pub(super) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
         | MemberError::DiskFailure(_)
         | MemberError::NoQuorum
         | MemberError::StateFull { .. }
+        | MemberError::AccountShareExceeded { .. }
         | MemberError::QuotaExceeded { .. } => Some(ErrorCode::OperationTimeout),
         MemberError::TooLarge(_) => Some(ErrorCode::BadArguments),
         _ => None,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use orana_state::LeaseId;
 use orana_wire::zookeeper::ConnectRequest;
 use orana_wire::zookeeper::frame::next_frame;
 
@@ -30,7 +31,15 @@ impl LoginProgress {
         let timeout = wanted
             .max(config.min_session_timeout())
             .min(config.max_session_timeout());
-        match connection.admitted.admit_session(request.session_id == 0, timeout) {
+        let lease = LeaseId(request.session_id);
+        let member = &connection.adapter.member;
+        // A resumption that writes nothing must not count, or the retries during an outage would use up the limit.
+        let may_write = member.has_other_members() && member.has_quorum() && member.find_lease(lease).is_some();
+        if request.session_id != 0 && !may_write {
+            return true;
+        }
+        let owns_nodes = member.read_instances(|state| state.owned_paths(lease).next().is_some());
+        match connection.admitted.admit_session(owns_nodes, timeout) {
             Ok(session) => {
                 self.session = session;
                 true

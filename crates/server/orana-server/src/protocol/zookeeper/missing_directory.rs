@@ -13,6 +13,7 @@ use orana_state::State;
 use orana_wire::zookeeper::ClientRequest;
 
 use super::client_connection::ClientConnection;
+use super::read::MAX_WATCHES_PER_CONNECTION;
 
 /// Closes a connection when a directory that the client could not list is created.
 struct DirectoryObserver(Weak<ClientConnection>);
@@ -51,7 +52,7 @@ impl ClientConnection {
                 let observer = DirectoryObserver(self.weak_self.clone());
                 self.adapter.member.register_observer(std::sync::Arc::new(observer))
             });
-            if missing.len() < self.adapter.config.max_watches_per_connection {
+            if missing.len() < MAX_WATCHES_PER_CONNECTION {
                 // Beyond its share, the client gets what ZooKeeper would give: no event.
                 let _ = missing.add_within(&self.share, path, WatchKind::Data);
             }

@@ -2,6 +2,8 @@
 //! queue. The state cannot change meanwhile, so a new watch misses no change, and replies and events are
 //! in order.
 
+use std::borrow::Cow;
+
 use bytes::BytesMut;
 use orana_catalog::session_tree_data;
 use orana_member::{ClientShare, WatchHandle, WatchKind};
@@ -19,7 +21,7 @@ use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, Null
 use super::access::ConnectionPermissions;
 use super::auth::identity_parts;
 use super::command::{self, wire_stat};
-use super::request_permissions::count_visible;
+use super::request_permissions::{count_visible, visible_children};
 use super::response_cache::{ResponseCache, ResponseKind};
 use super::response_queue::ResponseQueue;
 use super::watch;
@@ -27,6 +29,8 @@ use super::watch;
 /// Smaller directories and smaller data are encoded for each request instead of cached.
 const MIN_SHARED_CHILDREN: usize = 8;
 const MIN_SHARED_DATA_BYTES: usize = 2048;
+/// Enough for an admin console that watches four directories of each of 50,000 services.
+pub(super) const MAX_WATCHES_PER_CONNECTION: usize = 250_000;
 
 /// Everything that a read needs.
 pub(super) struct ReadContext<'a> {
@@ -37,7 +41,6 @@ pub(super) struct ReadContext<'a> {
     pub(super) identities: &'a [ClientIdentity],
     pub(super) share: &'a ClientShare,
     pub(super) permissions: &'a ConnectionPermissions,
-    pub(super) max_watches: usize,
     /// Clients close their connection if a reply has more data.
     pub(super) max_data_bytes: usize,
 }
@@ -107,7 +110,7 @@ impl ReadContext<'_> {
         if path.starts_with(SYSTEM_PREFIX) {
             return Err(ErrorCode::BadArguments);
         }
-        if self.watcher.len() >= self.max_watches && !self.watcher.contains(path, None) {
+        if self.watcher.len() >= MAX_WATCHES_PER_CONNECTION && !self.watcher.contains(path, None) {
             return Err(ErrorCode::OperationTimeout);
         }
         self.watcher
@@ -173,15 +176,24 @@ impl ReadContext<'_> {
             Err(code) => return self.reject_at(xid, code, path, queue),
         };
         let zxid = queue.header_zxid(self.state.zxid(), Some(path));
+        let stat = || (kind == ResponseKind::ChildrenWithStat).then(|| wire_stat(&node.stat()));
+        if let Some(names) = self.filtered_children(path, &node) {
+            let names = names.iter().map(|name| name.as_bytes());
+            return queue.reply(xid, zxid, |body| children_body(body, names, stat().as_ref()));
+        }
         let encode = |body: &mut BytesMut| {
-            let stat = (kind == ResponseKind::ChildrenWithStat).then(|| wire_stat(&node.stat()));
-            children_body(body, node.children().map(|child| child.name_bytes()), stat.as_ref());
+            children_body(body, node.children().map(|child| child.name_bytes()), stat().as_ref());
         };
         if node.child_count() < MIN_SHARED_CHILDREN {
             return queue.reply(xid, zxid, encode);
         }
         let body = self.response_cache.get(path, kind, node.revision(), encode);
         queue.reply_shared(xid, zxid, body);
+    }
+
+    /// `None` if the client's scopes hide no child.
+    fn filtered_children<'s>(&self, path: &str, node: &NodeRef<'s>) -> Option<Vec<Cow<'s, str>>> {
+        visible_children(&self.permissions.restricted_caller()?, path, node)
     }
 
     /// Returns a readable node, and watches it if `watch` is set. A failed read adds no watch.
@@ -262,9 +274,13 @@ impl ReadContext<'_> {
                         stat: self.node_stat(path, &node),
                     })
                 }
-                MultiOp::GetChildren(request) => self
-                    .read_part(request, WatchKind::Child, &mut decisions)
-                    .map(|node| MultiResult::GetChildren(node.children().map(|child| child.name()).collect())),
+                MultiOp::GetChildren(request) => {
+                    let path = request.path.as_deref().unwrap_or_default();
+                    self.read_part(request, WatchKind::Child, &mut decisions).map(|node| {
+                        let all = || node.children().map(|child| child.name()).collect();
+                        MultiResult::GetChildren(self.filtered_children(path, &node).unwrap_or_else(all))
+                    })
+                }
                 _ => Err(ErrorCode::MarshallingError),
             };
             let result = result.unwrap_or_else(|code| MultiResult::Error(code.as_i32()));

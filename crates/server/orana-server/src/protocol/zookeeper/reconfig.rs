@@ -16,7 +16,7 @@ use orana_wire::zookeeper::request::ReconfigRequest;
 use super::client_connection::ClientConnection;
 use super::command::ReplyKind;
 
-/// A voter that lacks more log entries than this does not count for the new majority.
+/// A voter that lacks more log entries than this does not count toward the new quorum.
 const MAX_VOTER_LAG: u64 = 1000;
 
 /// Maximum time in which a new member gets its vote.

@@ -1,5 +1,5 @@
-//! Decodes and dispatches the requests of a connection. Consecutive reads are answered together, writes
-//! are submitted without waiting for one another, and replies keep the order of the requests.
+//! Decodes and dispatches the requests of a connection. Consecutive reads are served together, writes are submitted
+//! without waiting for one another, and responses keep the order of the requests.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
+use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Command, CommandAction, LeaseId, RejectionReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
@@ -26,7 +27,7 @@ const MAX_DEFERRED_READS: usize = 64;
 /// client tries another member. About the time of an election.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum time for which a new connection waits for a session that was opened during an outage.
+/// How long a reconnecting client waits for its session to reach the log, if it was opened without quorum.
 const UNWRITTEN_SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Interval at which a client that resumes an ending or unknown session is checked.
@@ -115,11 +116,10 @@ impl ClientConnection {
             // Handled above.
             ConnectDecision::Ending => {}
             ConnectDecision::ClientAhead => {
-                tracing::info!(
-                    peer = %self.peer,
-                    zxid = request.last_zxid_seen,
-                    "client has seen a newer zxid than this server has; connection closed"
-                );
+                self.log_client_error(format_args!(
+                    "client has seen the zxid 0x{:x}, which is newer than that of this server; connection closed",
+                    request.last_zxid_seen
+                ));
                 self.queue.lock().close(CloseState::Now);
             }
             rejected @ (ConnectDecision::SessionExpired | ConnectDecision::WrongPassword) => {
@@ -432,6 +432,9 @@ impl ClientConnection {
             identities: self.queue.lock().identities.clone(),
             action,
         };
+        acls::clear_foreign_groups(&mut command.action, |path| {
+            self.permissions.caller().may_write(PUBLIC_NAMESPACE, path)
+        });
         if acls::creates_protected_node(&mut command.action)
             && let Some(before) = acls::keep_shared_nodes_open(&self.permissions.caller(), &mut command.action)
         {

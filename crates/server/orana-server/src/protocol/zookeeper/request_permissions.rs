@@ -1,5 +1,6 @@
 //! Decides whether the role and the grants of a client allow a request. The ACLs of nodes apply in addition.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use orana_access::resources::{self, DirectoryEntry, MAX_DIRECTORY_BYTES};
@@ -18,7 +19,7 @@ const SEQUENTIAL: [i32; 3] = [2, 3, 6];
 /// Curator stores its IP address in each node.
 const MAX_DIRECTORY_DATA_BYTES: usize = 64;
 
-/// The rights of a client for one request.
+/// The permissions of a client for one request.
 pub(super) struct RequestPermissions<'a> {
     pub(super) caller: &'a Caller,
     /// Whether a node exists that the session of the client does not own.
@@ -35,6 +36,21 @@ pub(super) fn may_see(caller: &Caller, path: &str) -> bool {
     caller.sees(PUBLIC_NAMESPACE, path) || is_shared(caller, path)
 }
 
+/// The names of the children that the client may see; `None` if it may see all. A shared directory such as `/services`
+/// also has the names of other teams.
+pub(super) fn visible_children<'s>(caller: &Caller, path: &str, node: &NodeRef<'s>) -> Option<Vec<Cow<'s, str>>> {
+    if caller.sees_all_below(PUBLIC_NAMESPACE, path) {
+        return None;
+    }
+    let directory = path.trim_end_matches('/');
+    let names = node.children().map(|child| child.name());
+    Some(
+        names
+            .filter(|name| may_see(caller, &format!("{directory}/{name}")))
+            .collect(),
+    )
+}
+
 /// The number of nodes below `node` that the client may see. Only shared directories are walked.
 pub(super) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> usize {
     if caller.sees_all_below(PUBLIC_NAMESPACE, path) {
@@ -48,6 +64,25 @@ pub(super) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> u
         }
     }
     count
+}
+
+/// The paths of the nodes that a request creates.
+pub(super) fn created_paths<'r>(request: &'r ClientRequest<'_>) -> impl Iterator<Item = &'r str> {
+    use ClientRequest as R;
+    let (single, ops) = match request {
+        R::Create(node) | R::Create2(node) | R::CreateContainer(node) | R::CreateTtl(node) => {
+            (node.path.as_deref(), &[][..])
+        }
+        R::Multi(ops) => (None, &ops[..]),
+        _ => (None, &[][..]),
+    };
+    let of_multi = ops.iter().filter_map(|op| match op {
+        MultiOp::Create(node) | MultiOp::Create2(node) | MultiOp::CreateContainer(node) | MultiOp::CreateTtl(node) => {
+            node.path.as_deref()
+        }
+        _ => None,
+    });
+    single.into_iter().chain(of_multi)
 }
 
 fn is_open(node: &CreateRequest<'_>) -> bool {
@@ -149,6 +184,9 @@ impl RequestPermissions<'_> {
         caller.require(Role::Client, "write", path)?;
         let numbered = SEQUENTIAL.contains(&node.flags).then(|| format!("{path}0000000000"));
         let path = numbered.as_deref().unwrap_or(path);
+        if let Some((directory, name)) = path::split(path) {
+            caller.check_provider_application(PUBLIC_NAMESPACE, directory, name)?;
+        }
         if is_plain_directory(path, node)
             && (is_shared(caller, path) || (!caller.is_guest() && caller.may_prepare_directory(PUBLIC_NAMESPACE, path)))
         {

@@ -66,7 +66,7 @@ pub(super) fn decide_connect(
             return ConnectDecision::SessionExpired;
         }
         let period_ms = timeout_ms;
-        // A cluster of one has no quorum while its disk does not work.
+        // A cluster of one has no quorum while its disk is failing.
         let drawn = (member.has_other_members() || !member.has_quorum()).then(getrandom::u64);
         let grant = match drawn {
             // The client can have the session before the command is applied.

@@ -107,7 +107,7 @@ impl SocketWriter {
         {
             let mut queue = queue.lock();
             if !queue.wakeup_pending {
-                // The connection task was faster.
+                // The connection task has already written the output.
                 return true;
             }
             if !queue.has_only_output(MAX_DIRECT_WRITE_BYTES) {
@@ -135,7 +135,7 @@ impl SocketWriter {
         if let Some(socket) = self.socket.take()
             && !end_stream
         {
-            // Skips the shutdown of the write direction, which dropping does.
+            // This skips the shutdown of the write half that dropping it would cause.
             socket.forget();
         }
     }

@@ -18,6 +18,7 @@ use orana_wire::zookeeper::ClientRequest;
 
 use super::adapter::ZooKeeperAdapter;
 use super::client_connection::ClientConnection;
+use super::read::MAX_WATCHES_PER_CONNECTION;
 
 /// A client that keeps its session for this time, but does not read a changed list, has unsubscribed.
 const UNSUBSCRIBE_TIME: Duration = Duration::from_secs(60);
@@ -52,7 +53,7 @@ impl ClientConnection {
         {
             let mut lists = self.watched_lists.lock();
             let hash = self.adapter.path_hasher.hash_one(&**path);
-            let has_room = lists.revisions.len() < self.adapter.config.max_watches_per_connection;
+            let has_room = lists.revisions.len() < MAX_WATCHES_PER_CONNECTION;
             if has_room && lists.revisions.insert(hash, revision).is_none() {
                 self.adapter.list_readers.lock().insert(hash, self.id);
             }
@@ -192,6 +193,7 @@ impl SubscriberSource for ZooKeeperAdapter {
             address: connection.peer,
             label: ClientLabel::default(),
             is_current: true,
+            rejection: None,
             client: None,
         });
         listeners.collect()

@@ -9,7 +9,7 @@ use crate::os::clock::now;
 use crate::os::disk::ProcessExit;
 use crate::os::random::random;
 
-/// How long a leader holds back a mass expiry.
+/// How long self-preservation lasts.
 pub(super) const MASS_EXPIRY_HOLD: Duration = Duration::from_secs(1);
 /// Time in which outages happen.
 const OUTAGES_END: Duration = Duration::from_secs(18);
@@ -54,7 +54,7 @@ impl World {
         }
     }
 
-    /// Takes the majority from at least one member, and plans the next outage. That one can interrupt the merge.
+    /// Makes at least one member lose quorum, and plans the next outage. That one can interrupt the merge.
     pub(super) fn cause_outage(&mut self) {
         let survivor = self.any_member();
         let partner = self.any_member();

@@ -27,15 +27,17 @@ const REJECTIONS: AuditArea = AuditArea::new(Area::AuditRejections, 10_000, 4 <<
 /// Only administrators cause these entries.
 pub(super) const ADMINISTRATION: AuditArea = AuditArea::new(Area::AuditAdministration, 100_000, 16 << 20);
 const ACLS: AuditArea = AuditArea::new(Area::AuditAcls, 20_000, 4 << 20);
+const MAPPINGS: AuditArea = AuditArea::new(Area::AuditMappings, 20_000, 4 << 20);
 const LOGINS: AuditArea = AuditArea::new(Area::AuditLogins, 50_000, 8 << 20);
 const FAILED_LOGINS: AuditArea = AuditArea::new(Area::AuditFailedLogins, 10_000, 4 << 20);
 
-pub(super) const AREAS: [AuditArea; 7] = [
+pub(super) const AREAS: [AuditArea; 8] = [
     CHANGES,
     CLIENT_WRITES,
     REJECTIONS,
     ADMINISTRATION,
     ACLS,
+    MAPPINGS,
     LOGINS,
     FAILED_LOGINS,
 ];
@@ -59,6 +61,7 @@ pub(super) fn area_of(category: AuditCategory, is_from_operator: bool) -> AuditA
         AuditCategory::Change if is_from_operator => CHANGES,
         AuditCategory::Change => CLIENT_WRITES,
         AuditCategory::Administration => ADMINISTRATION,
+        AuditCategory::Mapping => MAPPINGS,
         AuditCategory::Acl => ACLS,
         AuditCategory::Login => LOGINS,
         AuditCategory::FailedLogin => FAILED_LOGINS,

@@ -16,7 +16,7 @@ static ENABLED: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("enable
 static WEIGHT: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("weight%3D"));
 
 /// False for a rule or a consumer. Dubbo takes the category from the URL, whichever directory contains it.
-pub(super) fn is_provider(url: &str) -> bool {
+pub(crate) fn is_provider(url: &str) -> bool {
     let scheme = url.split('%').next().unwrap_or_default();
     let category = parameter(url, &CATEGORY).filter(|category| !category.is_empty());
     scheme != CONSUMER_PROTOCOL

@@ -1,4 +1,4 @@
-//! Applies the commands that register, change and remove instances of other protocols than ZooKeeper's.
+//! Applies the commands that register, update and deregister instances for every protocol except ZooKeeper.
 
 use super::{
     AREA, ClientProtocol, PUBLIC_NAMESPACE, Registration, RegistrationKey, RegistrationName, RegistrationOwner,
@@ -38,7 +38,7 @@ impl State {
             .registration_directory(&key.namespace, &key.directory)
             .and_then(|directory| self.find_registration(directory, key));
         let previous = found.map(|slot| self.tree.node(slot).owner());
-        // The end of the lease would delete the persistent instance, and nobody would notice.
+        // The end of the lease would delete the persistent instance, without any client noticing.
         if previous == Some(NodeOwner::Persistent) && registration.owner != RegistrationOwner::Persistent {
             return Err(RejectionReason::NodeExists);
         }
@@ -218,7 +218,7 @@ impl State {
         self.tree.node_mut(directory).pzxid = self.zxid;
     }
 
-    /// Clients read the registration again, because its lease is silent or no longer so.
+    /// Makes clients read the registration again, because its owner has started or stopped missing heartbeats.
     pub(crate) fn touch_registration(&mut self, slot: NodeSlot, changes: &mut Vec<TreeChange>) {
         self.tree.node_mut(slot).mzxid = self.zxid;
         self.touch_with_directory(slot, changes);

@@ -144,7 +144,7 @@ impl State {
         Some((ServiceDirectory::from_stored(namespace, directory), instance))
     }
 
-    fn entries_of<'s>(
+    pub(crate) fn entries_of<'s>(
         &'s self,
         directory: &'s ServiceDirectory,
         instance: &'s InstanceKey,
@@ -158,7 +158,7 @@ impl State {
     }
 
     /// Stores a setting, and touches the entries of its instance.
-    fn replace_setting(
+    pub(crate) fn replace_setting(
         &mut self,
         directory: &ServiceDirectory,
         instance: &InstanceKey,

@@ -1,5 +1,5 @@
-//! Decides after each command whether the services that it has touched show their copies. The same command changes
-//! the lists, so no client reads an empty one in between.
+//! Decides after each command whether the services that it touched should list their copies from other sites. The same
+//! command updates the lists, so no client reads an empty list in between.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -150,7 +150,7 @@ impl State {
     }
 }
 
-/// Stands for the server in changes that no client has asked for.
+/// The command to which the server's own changes are attributed.
 pub(super) fn server_command() -> Command {
     Command::of_server(CommandAction::Reject(RejectionReason::NotAttempted))
 }

@@ -37,10 +37,15 @@ pub(crate) struct InternedAcl {
     pub(crate) acl: SharedAcl,
 }
 
+/// The memory of one entry of a stored list. Each of its texts has an allocation of its own.
+pub(crate) fn entry_bytes(scheme: &str, id: &str) -> usize {
+    2 * size_of::<AclEntry>() + scheme.len() + id.len()
+}
+
 fn list_bytes(list: &[AclEntry]) -> u64 {
-    // Each text has an allocation of its own.
-    let entry_bytes = |entry: &AclEntry| 2 * size_of::<AclEntry>() + entry.scheme.len() + entry.id.len();
-    list.iter().map(entry_bytes).sum::<usize>() as u64
+    list.iter()
+        .map(|entry| entry_bytes(&entry.scheme, &entry.id))
+        .sum::<usize>() as u64
 }
 
 impl AclTable {

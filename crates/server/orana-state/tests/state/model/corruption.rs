@@ -182,7 +182,7 @@ fn an_older_format_is_reported() {
 #[test]
 fn a_newer_format_is_reported() {
     let mut bytes: Vec<u8> = State::new().encode().flatten().collect();
-    bytes[8] = 9;
+    bytes[8] = 99;
     let error = State::decode([&bytes]).err().expect("refused").to_string();
-    assert!(error.contains("format 9 is newer"), "{error}");
+    assert!(error.contains("format 99 is newer"), "{error}");
 }

@@ -123,7 +123,10 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::ReportDisconnection, result) => count("ReportDisconnection", result.map(drop)),
         (CommandAction::ForgetDeletedConfig(_), result) => count("ForgetDeletedConfig", result.map(drop)),
         (CommandAction::WriteSiteCopies(_), result) => count("WriteSiteCopies", result.map(drop)),
-        (CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint, result) => count("Marker", result.map(drop)),
+        (
+            CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint | CommandAction::SetPressureThreshold(_),
+            result,
+        ) => count("Marker", result.map(drop)),
         (CommandAction::ImportStats(_), result) => count("ImportStats", result.map(drop)),
         (CommandAction::Hide { .. }, result) => count("Hide", result.map(drop)),
         (CommandAction::Preserve { .. }, result) => count("Preserve", result.map(drop)),

@@ -135,6 +135,7 @@ impl Model {
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::NoteDeregistration(_)
             | CommandAction::Checkpoint
+            | CommandAction::SetPressureThreshold(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
             | CommandAction::RemoveDirectory(_) => {

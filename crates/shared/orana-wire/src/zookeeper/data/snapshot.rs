@@ -1,7 +1,7 @@
 //! Decodes and encodes a snapshot.
 //!
 //! ```text
-//!  header · sessions · access lists · nodes, parents first · "/" · seal · [digest · seal] · [zxid · seal]
+//!  header · sessions · ACLs · nodes, parents first · "/" · seal · [digest · seal] · [zxid · seal]
 //! ```
 //!
 //! A seal is the checksum of all bytes before it, and the string "/".

@@ -35,7 +35,7 @@ pub(super) struct ScriptReader<'a> {
 }
 
 impl<'a> ScriptStatement<'a> {
-    /// Whether the outline was cut off at its limit.
+    /// Whether the outline was truncated at its limit.
     pub(super) fn is_truncated(&self) -> bool {
         self.outline.len() > MAX_OUTLINE_BYTES
     }

@@ -38,7 +38,7 @@ struct AuditStream {
 }
 
 impl AuditStream {
-    /// The next lines. `None` if the server stops, or the rights of the client have changed.
+    /// The next lines. `None` if the server stops, or the permissions of the client have changed.
     async fn next(mut self) -> Option<(Vec<u8>, AuditStream)> {
         let keepalive_at = Instant::now() + KEEPALIVE_INTERVAL;
         while Instant::now() < keepalive_at {

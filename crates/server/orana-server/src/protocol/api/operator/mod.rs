@@ -4,14 +4,16 @@
 pub(super) mod audit_stream;
 pub(super) mod events;
 mod namespaces;
+pub(super) mod service_metrics;
 
 use std::sync::Arc;
 
 use axum::http::StatusCode;
 use orana_access::Caller;
 use orana_access::Role::{Admin, Operator, Viewer};
+use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
-use orana_core::BoxFuture;
+use orana_core::{BoxFuture, Secret};
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
@@ -35,7 +37,9 @@ impl RouteContext for Arc<Operations> {
 }
 
 pub(super) fn add_routes(mut router: ApiRouter, operations: &Arc<Operations>) -> ApiRouter {
-    for add_topic in [inventory, drains, configs, changes, monitoring, accounts] {
+    for add_topic in [
+        inventory, drains, configs, rollouts, changes, monitoring, incidents, accounts,
+    ] {
         router = add_topic(router, operations);
     }
     router = namespaces::add_routes(router, operations);
@@ -136,6 +140,23 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Operator, Operations::delete_draft))
 }
 
+fn rollouts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    // JSON escapes line breaks and quotes.
+    let start = route(Operator, Operations::start_rollout).body_limit(2 * MAX_CONFIG_BYTES);
+    router
+        .add(on, start)
+        .add(on, route(RoleButNoGuest(Viewer), Operations::get_rollout))
+        .add(on, route(Operator, Operations::change_rollout))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::list_rollouts))
+        .add(on, route(Viewer, Operations::list_rollout_policies))
+        .add(on, route(Operator, Operations::set_rollout_policy))
+        .add(on, route(Operator, Operations::delete_rollout_policy))
+        .add(on, route(Viewer, Operations::list_gates))
+        .add(on, route(Operator, Operations::set_gate))
+        .add(on, route(Operator, Operations::delete_gate))
+        .add(on, route(RoleOrDrainer(Viewer), Operations::get_readiness))
+}
+
 fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     router
         .add(
@@ -176,6 +197,19 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(RoleButNoGuest(Viewer), Operations::self_check))
 }
 
+fn incidents(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+    router
+        .add(on, route(Operator, Operations::mute_problem))
+        .add(on, route(Operator, Operations::unmute_problem))
+        .add(on, route(Operator, Operations::retire_service))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::explain_name))
+        .add(on, route(Viewer, Operations::timeline).rows(|list| list.events))
+        .add(on, route(Admin, Operations::list_webhooks))
+        .add(on, route(Admin, Operations::add_webhook).creates())
+        .add(on, route(Admin, Operations::remove_webhook))
+        .add(on, route(Admin, Operations::test_webhook))
+}
+
 fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
     let set_up = route(Public, Operations::set_up).creates();
     router
@@ -192,6 +226,18 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Admin, Operations::remove_service_account))
         .add(on, route(Admin, Operations::rotate_token).creates())
         .add(on, route(Admin, Operations::revoke_token))
+        .add(on, route(Admin, Operations::list_groups).rows(|list| list.groups))
+        .add(on, route(Admin, Operations::add_group).creates())
+        .add(on, route(Admin, Operations::change_group))
+        .add(on, route(Admin, Operations::remove_group))
+        .add(on, route(Admin, Operations::test_ldap_login))
+        .add(on, route(Admin, Operations::test_oidc_login))
+        .add(on, route(Viewer, Operations::add_personal_token).creates())
+        .add(on, route(Public, Operations::start_oidc_login))
+        .add(
+            on,
+            route(Public, Operations::finish_oidc_login).head(|login| cookie(Some(&login.session_token))),
+        )
         .add(on, route(RoleOrDrainer(Viewer), Operations::check_permission))
         .add(
             on,
@@ -212,7 +258,7 @@ fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         )
 }
 
-fn cookie(session_token: Option<&String>) -> ResponseHead {
+fn cookie(session_token: Option<&Secret>) -> ResponseHead {
     ResponseHead {
         session_token: session_token.cloned(),
         ..ResponseHead::default()
@@ -232,7 +278,7 @@ async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProble
         "precondition-required" => "Send the ETag as `If-Match`, or `If-None-Match: *` for a new configuration.",
         "payload-too-large" | "request-timeout" => "The body is too large, or it arrived too slowly.",
         "too-many-requests" => "Too many logins have failed. Wait for a minute.",
-        "bad-gateway" => "A provider or Prometheus did not respond correctly.",
+        "bad-gateway" => "A provider, an identity provider or Prometheus did not respond correctly.",
         "service-unavailable" => "This member is starting, or has lost quorum. Try another one.",
         "internal-server-error" => "The server has failed. Its log has the reason.",
         _ => return Err(ApiError::not_found("unknown kind of problem")),

@@ -14,7 +14,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use orana_access::{Caller, FairQueue, Role};
 use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::{ExportFormat, PathValues, RequestInput};
-use orana_core::BoxFuture;
+use orana_core::{BoxFuture, Secret};
 use orana_member::panic_policy::spawn_blocking;
 
 use super::document::TypeSchema;
@@ -95,7 +95,7 @@ pub(in crate::protocol::api) struct ResponseHead {
     pub(in crate::protocol::api) has_other_status: bool,
     pub(in crate::protocol::api) etag: Option<String>,
     /// The session token for the cookie. An empty token removes the cookie.
-    pub(in crate::protocol::api) session_token: Option<String>,
+    pub(in crate::protocol::api) session_token: Option<Secret>,
 }
 
 /// A route that is ready to serve requests.
@@ -213,7 +213,7 @@ impl RouteSpec {
         };
         let cookie = head
             .session_token
-            .map(|session_token| set_session_cookie(session_token, caller.origin().is_encrypted));
+            .map(|session_token| set_session_cookie(session_token.expose().to_owned(), caller.origin().is_encrypted));
         Ok((status, etag, cookie, encode()?).into_response())
     }
 }

@@ -86,7 +86,7 @@ impl FieldTable {
         self.kinds.contains_key(field)
     }
 
-    /// Whether an empty value removes an attribute of a configuration, or the patterns of an account.
+    /// Whether an empty value removes an attribute of a configuration, or the scopes of an account.
     fn can_be_cleared(&self, field: &str) -> bool {
         matches!(field, "description" | "tags" | "scopes") || (field == "application" && self.has("tags"))
     }

@@ -41,9 +41,9 @@ pub(super) enum RouteAccess {
     Public,
     /// Those with at least this role. A dry run needs only a viewer.
     Role(Role),
-    /// Those with at least this role and without patterns, because the route concerns all services.
+    /// Those with at least this role and without scopes, because the route concerns all services.
     RoleEverywhere(Role),
-    /// Those with at least this role, and drainers. The operation checks the patterns.
+    /// Those with at least this role, and drainers. The operation checks the scopes.
     RoleOrDrainer(Role),
     /// Those with at least this role, but no guests, because the route shows configurations or what other clients have done.
     RoleButNoGuest(Role),
@@ -131,7 +131,7 @@ impl RouteAccess {
     }
 }
 
-/// A request that has not passed the login has no rights.
+/// A request that has not passed the login has no permissions.
 fn caller_of(head: &Parts) -> Result<&Caller, AccessDenied> {
     head.extensions.get().ok_or(AccessDenied::Anonymous(Role::Viewer))
 }

@@ -1,5 +1,5 @@
-//! Nacos' view of the history of a configuration: an entry has the first text, or the one that was replaced or
-//! removed.
+//! The history of a config in Nacos' format. An entry holds the initial content, or the content that was replaced or
+//! deleted.
 
 use std::cmp::Reverse;
 
@@ -101,7 +101,7 @@ pub(super) fn entries_with_canaries<'h>(
 
 fn gray_name(change: &CanaryChange) -> &'static str {
     match change.audience {
-        Audience::Addresses(_) => "beta",
+        Audience::Addresses(_) | Audience::Stage(_) => "beta",
         Audience::Label(_) => "label",
         Audience::Tag(_) => "tag",
     }

@@ -141,7 +141,7 @@ async fn get_text(request: &ConfigRequest) -> Response {
     }
     match release.audience {
         None => {}
-        Some(Audience::Addresses(_) | Audience::Label(_)) => set("isbeta", "true"),
+        Some(Audience::Addresses(_) | Audience::Label(_) | Audience::Stage(_)) => set("isbeta", "true"),
         Some(Audience::Tag(tag)) => set("vipserver-tag", tag),
     }
     // Nacos names this type for all texts.

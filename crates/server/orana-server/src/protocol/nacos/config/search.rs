@@ -50,7 +50,7 @@ pub(crate) struct ConfigPage {
     pub(crate) items: Vec<(ConfigId, StoredVersion)>,
 }
 
-/// The configurations of one namespace or of all that Nacos clients can name, without a check of rights.
+/// The configurations of one namespace or of all that Nacos clients can name, without a permission check.
 pub(crate) fn config_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
     let namespace = tenant.map(namespace);
     let mut ids = ConfigId::all(state, namespace);

@@ -75,7 +75,7 @@ pub(super) struct ClientConnection {
     /// Set if the client was not told of a config that differs, because this member could not confirm its own version.
     pub(super) has_withheld_changes: AtomicBool,
     /// Set if the client has ended its stream, as it does when it shuts down.
-    has_said_goodbye: AtomicBool,
+    has_closed_stream: AtomicBool,
     /// Set if the client has repeated a registration of its previous connection.
     has_reconnected: AtomicBool,
     pub(super) lease: ConnectionLease,
@@ -92,7 +92,7 @@ struct Liveness {
 }
 
 impl ClientConnection {
-    /// Pushes must end when the account has lost its rights.
+    /// Pushes must end when the account has lost its permissions.
     pub(super) fn has_changed_account(&self) -> bool {
         let mut callers: Vec<_> = self
             .fuzzy_watches
@@ -122,7 +122,7 @@ impl ClientConnection {
             asked_to_move: Mutex::default(),
             shed_at: Mutex::default(),
             has_withheld_changes: AtomicBool::new(false),
-            has_said_goodbye: AtomicBool::new(false),
+            has_closed_stream: AtomicBool::new(false),
             peer,
             proxy,
             address: match address {
@@ -233,7 +233,7 @@ impl ClientConnection {
             silence
         };
         let is_overdue = self.shed_at.lock().is_some_and(|at| now >= at + SHED_TIMEOUT);
-        // The lease of a silent client expires a moment later, unless many clients have fallen silent together.
+        // The lease of an unresponsive client expires a moment later, unless self-preservation keeps it.
         if is_overdue || silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {
             self.send_elsewhere();
         }
@@ -294,8 +294,8 @@ impl ClientConnection {
         true
     }
 
-    pub(super) fn note_goodbye(&self) {
-        self.has_said_goodbye.store(true, Ordering::Relaxed);
+    pub(super) fn note_stream_closed(&self) {
+        self.has_closed_stream.store(true, Ordering::Relaxed);
     }
 
     /// The connection has ended. If this server is the cause, its instances stay until the lease expires.
@@ -320,7 +320,7 @@ impl ClientConnection {
         let loss = ConnectionLoss {
             host: self.peer.ip(),
             proxy: self.proxy,
-            is_clean: unused.is_some() || self.has_said_goodbye.load(Ordering::Relaxed),
+            is_clean: unused.is_some() || self.has_closed_stream.load(Ordering::Relaxed),
             lease: lease.map(LostLease::Bound),
         };
         self.member.report_lost_connection(loss, Instant::now());

@@ -110,7 +110,7 @@ impl Stream for ClientStream {
                 Some(Err(_)) => return Poll::Ready(None),
                 None => {
                     if let StreamState::Open(connection) = &this.state {
-                        connection.note_goodbye();
+                        connection.note_stream_closed();
                     }
                     return Poll::Ready(None);
                 }

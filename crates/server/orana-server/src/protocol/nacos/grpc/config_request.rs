@@ -37,6 +37,7 @@ impl ListenerSource for ListeningConnection {
             address: connection.peer,
             label: connection.label(),
             is_current: subscription.is_current(&client),
+            rejection: None,
             client: Some(client),
         });
         Vec::from_iter(listener)
@@ -113,7 +114,10 @@ async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) ->
         md5: &md5,
         last_modified: release.stored.modified_at.as_millis(),
         encrypted_data_key: Some(&*version.data_key).filter(|key| !key.is_empty()),
-        is_beta: matches!(release.audience, Some(Audience::Addresses(_) | Audience::Label(_))),
+        is_beta: matches!(
+            release.audience,
+            Some(Audience::Addresses(_) | Audience::Label(_) | Audience::Stage(_))
+        ),
         tag: match release.audience {
             Some(Audience::Tag(tag)) => Some(tag),
             _ => None,

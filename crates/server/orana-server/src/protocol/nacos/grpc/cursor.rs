@@ -1,10 +1,10 @@
-//! What one subscriber holds of one service, and how far its next push has come. A subscriber has no queue of lists: it
-//! gets the newest one whenever it is ready for another, so at most one push per subscription is in flight.
+//! Tracks which version of a service one subscriber has, and the state of its next push. A subscriber has no queue: it
+//! gets the newest list whenever it is ready for another, so at most one push per subscription is in flight.
 //!
 //! ```text
 //!  New ─▶ Idle ── its list differs ──▶ Queued ── the stream takes the newest list ──▶ Sent
 //!          ▲                                                                            │
-//!          └───────────────────────── acknowledged, refused or timed out ───────────────┘
+//!          └───────────────────────── acknowledged, rejected or timed out ──────────────┘
 //! ```
 
 /// One version of the list of a service.

@@ -65,7 +65,7 @@ struct ListedName {
     access_path: AccessPath,
 }
 
-/// Namespace and path for the patterns of accounts.
+/// Namespace and path for the scopes of accounts.
 type AccessPath = (NamespaceId, Arc<str>);
 /// The names that match a pattern, by their keys.
 type MatchingNames = BTreeMap<Arc<str>, AccessPath>;
@@ -298,7 +298,7 @@ async fn list_names(
 ) -> Result<Arc<[ListedName]>, NamingError> {
     match target {
         FuzzyTarget::Services => {
-            let services = adapter.naming.all_services(namespace).await?.into_iter();
+            let services = adapter.naming.unrestricted_services(namespace).await?.into_iter();
             let listed = services.map(|service| ListedName {
                 access_path: (service.directory().namespace.clone(), service.directory().path.clone()),
                 group: service.group,

@@ -124,7 +124,7 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
     result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message).into())
 }
 
-/// The service, if the patterns of the client include it.
+/// The service, if the client's scopes include it.
 fn permitted_service(context: &RequestContext<'_>, key: &NacosServiceKey) -> Result<ServiceId, NamingError> {
     let service = service_id(&key.namespace, &key.group_name, &key.service_name)?;
     let directory = service.directory();

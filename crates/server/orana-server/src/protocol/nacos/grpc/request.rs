@@ -191,7 +191,7 @@ fn only_reads(request: &ClientRequest) -> bool {
     )
 }
 
-/// Authenticates a request and checks its role. The handlers check the patterns.
+/// Authenticates a request and checks its role. The handlers check the scopes.
 async fn admit(
     adapter: &NacosGrpcAdapter,
     connection: &ClientConnection,

@@ -76,7 +76,7 @@ impl TopicPublisher {
         }
         let content = list.content_hash();
         let previous = self.previous.replace((content, list.len()));
-        // The reading for a newcomer can contain a change that has not woken this task yet.
+        // The read for a new subscriber can include a change that has not woken this task yet.
         let is_news = has_changed || previous.is_some_and(|(previous, _)| previous != content);
         if !is_news && Instant::now() < self.empty_list_from && list.has_no_hosts() {
             return;
@@ -84,7 +84,7 @@ impl TopicPublisher {
         let newcomers = std::mem::take(&mut self.newcomers);
         let serial = list.serial;
         let encoding_cost = PushCost::of_encoding(list.len());
-        // A newcomer needs a new message, too, because its previous member may have sent a later time than the last one.
+        // A new subscriber also needs a new message, because its previous member may have sent a later timestamp.
         let push_id = next_push_id();
         let sending_cost = match ListMessage::push(push_id, &id.service, list) {
             Ok(message) => {

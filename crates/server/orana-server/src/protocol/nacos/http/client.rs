@@ -38,8 +38,8 @@ impl ConnectionIds {
     }
 }
 
-/// The connections of this member, and a value for each selected instance and the id of its client. The
-/// answer concerns all services, so an account with patterns is rejected.
+/// The connections of this member, and a value for each selected instance and the id of its client. The answer concerns
+/// all services, so an account with scopes is rejected.
 async fn select_instances<T: Send + 'static>(
     request: &NamingRequest,
     select: impl Fn(String, PublishedInstance) -> Option<T> + Send + 'static,
@@ -47,9 +47,9 @@ async fn select_instances<T: Send + 'static>(
     request.caller.check_path("*", "/")?;
     let clients = request.adapter.grpc.clients();
     let ids = ConnectionIds::new(&clients);
-    let selected = request.catalog().blocking(move |catalog| {
-        let snapshot = catalog.snapshot_blocking();
-        let services = snapshot.services.iter();
+    let snapshot = request.catalog().view(&request.caller).await?;
+    let selected = request.catalog().blocking(move |_| {
+        let services = snapshot.services();
         let instances = services.flat_map(|service| PublishedInstance::of_service(&service.id, &service.instances));
         instances
             .filter_map(|instance| select(ids.client_of(&instance), instance))

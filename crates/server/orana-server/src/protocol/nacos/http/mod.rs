@@ -38,7 +38,7 @@ const STATE_PATHS: [&str; 3] = ["v1/ns/health/server", "v1/console/server/state"
 /// Clients send no credentials to the address server: they need its response to find out where to log in.
 const SERVER_LIST_PATH: &str = "serverlist";
 
-/// Whether a client without rights may use the path.
+/// Whether a client without permissions may use the path.
 pub(super) fn is_public(path: &str) -> bool {
     let path = path.strip_prefix("/nacos/").unwrap_or_default();
     LOGIN_PATHS.contains(&path) || STATE_PATHS.contains(&path) || path == SERVER_LIST_PATH

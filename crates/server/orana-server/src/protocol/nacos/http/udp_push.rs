@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use orana_access::Caller;
 use orana_catalog::ServiceId;
-use orana_member::{MemberHandle, PushCost, PushPacer, Reservation, TopicPace};
+use orana_member::{MemberHandle, PushCost, PushPacer, Reservation, TopicPace, wall_time};
 use serde::Serialize;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
@@ -76,6 +76,7 @@ struct PushPacket<'a> {
     #[serde(rename = "type")]
     kind: &'a str,
     data: &'a str,
+    /// In nanoseconds. The client only repeats it in its acknowledgment, which this server ignores.
     last_ref_time: i64,
 }
 
@@ -269,11 +270,10 @@ async fn send(socket: &UdpSocket, packet: &[u8], clients: &[SocketAddr]) {
 
 /// `None` if the list is too long for a packet.
 fn encode(list: &[u8]) -> Option<Vec<u8>> {
-    let elapsed = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let packet = PushPacket {
         kind: "dom",
         data: std::str::from_utf8(list).ok()?,
-        last_ref_time: i64::try_from(elapsed.unwrap_or_default().as_nanos()).unwrap_or_default(),
+        last_ref_time: wall_time().as_millis().saturating_mul(1_000_000),
     };
     let mut packet = serde_json::to_vec(&packet).ok()?;
     if packet.len() >= MAX_PLAIN_BYTES {

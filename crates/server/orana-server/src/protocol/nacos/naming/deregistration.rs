@@ -26,7 +26,7 @@ impl NamingService {
             caller.check_path(&service.directory().namespace, &service.directory().path)?;
         }
         let member = self.catalog.member();
-        // The majority can have a persistent instance that this member does not know.
+        // The side with quorum can have a persistent instance that this member does not know.
         let is_leased = instance.ephemeral || matches!(requester, Requester::NacosConnection { .. });
         if !is_leased && member.is_provisional() {
             member.check_quorum().map_err(CatalogError::from)?;

@@ -241,31 +241,27 @@ impl NamingService {
         ))
     }
 
-    /// The part of [`NamingService::all_services`] that the patterns of the caller include.
+    /// The part of [`NamingService::unrestricted_services`] that the caller's scopes include.
     pub(super) async fn visible_services(
         &self,
         caller: &Caller,
         namespace: &str,
     ) -> Result<Vec<ServiceId>, NamingError> {
-        let mut services = self.all_services(namespace).await?;
+        let mut services = self.unrestricted_services(namespace).await?;
         services.retain(|service| caller.sees(&service.directory().namespace, &service.directory().path));
         Ok(services)
     }
 
     /// The services that have instances or settings, sorted by group and name. The consumers of an interface are
     /// a service of their own for Nacos clients.
-    pub(super) async fn all_services(&self, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
+    pub(super) async fn unrestricted_services(&self, namespace: &str) -> Result<Vec<ServiceId>, NamingError> {
         let Ok(namespace) = namespace_id(namespace) else {
             return Ok(Vec::new());
         };
         let listing = self.catalog.blocking(move |catalog| {
-            let snapshot = catalog.snapshot_blocking();
+            let snapshot = catalog.unrestricted_view_blocking();
             let mut ids = Vec::new();
-            for service in snapshot
-                .services
-                .iter()
-                .filter(|service| service.id.namespace == namespace)
-            {
+            for service in snapshot.services().filter(|service| service.id.namespace == namespace) {
                 let id = &service.id;
                 if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {
                     continue;

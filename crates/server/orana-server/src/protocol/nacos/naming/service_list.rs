@@ -1,4 +1,4 @@
-//! The instances of a service as Nacos clients see them: filters, protection, and the JSON of answers and
+//! The instances of a service as Nacos clients see them: filters, the protect threshold, and the JSON of responses and
 //! pushes.
 
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub(crate) enum NameStyle {
     Plain,
 }
 
-/// An instance in the words of Nacos.
+/// An instance as Nacos represents it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct NamedInstance {
     pub(crate) ip: String,
@@ -49,7 +49,7 @@ pub(crate) struct NamedInstance {
     pub(crate) metadata: BTreeMap<String, String>,
 }
 
-/// What an answer is made of.
+/// The inputs of a response.
 pub(super) struct ServiceList<'s> {
     pub(super) service: &'s ServiceId,
     pub(super) instances: Vec<NamedInstance>,
@@ -161,7 +161,7 @@ impl ServiceList<'_> {
             reach_protection_threshold: is_protected,
             valid: true,
         };
-        // All keys are texts, and writing to memory cannot fail.
+        // All keys are strings, and writing to memory cannot fail.
         serde_json::to_vec(&message).unwrap_or_default()
     }
 }

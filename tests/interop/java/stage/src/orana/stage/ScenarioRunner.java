@@ -33,7 +33,7 @@ public final class ScenarioRunner {
 
     private record Scenario(String name, Act act) {}
 
-    /** Maximum number of concurrent scenarios. It is low, because the tests share two processors. */
+    /** Maximum number of concurrent scenarios. It is low, because the tests share two CPUs. */
     private static final int SIDE_BY_SIDE = 6;
 
     private final PrintStream out = System.out;

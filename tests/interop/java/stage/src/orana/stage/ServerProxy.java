@@ -15,19 +15,19 @@ public final class ServerProxy {
         return address;
     }
 
-    /** Closes all connections and rejects new ones until `mend`. */
+    /** Closes all connections and rejects new ones until `restore`. */
     public void cut() throws Exception {
         stage.ask("cut " + address);
     }
 
     /** Accepts connections again. */
-    public void mend() throws Exception {
-        stage.ask("mend " + address);
+    public void restore() throws Exception {
+        stage.ask("restore " + address);
     }
 
     /** A short interruption: closes all connections, and accepts new ones immediately. */
     public void blink() throws Exception {
         cut();
-        mend();
+        restore();
     }
 }

@@ -57,7 +57,7 @@ final class SessionScenarios {
             becomes("disconnected", 10_000, true, () -> session.recorder().hasState(KeeperState.Disconnected));
             refused("a call meanwhile", KeeperException.ConnectionLossException.class, () -> zk.exists(root, false));
             that("the ephemeral stays", other.zk().exists(root + "/e", false) != null);
-            wire.mend();
+            wire.restore();
             becomes("connected again", 10_000, true, session::connected);
             equal("the same session", id, zk.getSessionId());
             that("its ephemeral is still its own", zk.exists(root + "/e", false).getEphemeralOwner() == id);
@@ -79,7 +79,7 @@ final class SessionScenarios {
             equal("it owns the ephemeral", List.of(root + "/e"), second.zk().getEphemerals());
         }
         // Closing the second handle ended the session for both.
-        wire.mend();
+        wire.restore();
         becomes("the first client sees the expiry", 20_000, true, () -> first.recorder().hasState(KeeperState.Expired));
     }
 
@@ -162,7 +162,7 @@ final class SessionScenarios {
             that("not before its time: " + lived + " ms", lived >= 4_000 * 2 / 3 - 400);
             // A second timeout would take more than two seconds longer.
             that("not long after: " + lived + " ms", lived <= 4_000 + 2_000 + 2_000);
-            wire.mend();
+            wire.restore();
             becomes("the client learns it", 10_000, true, () -> silent.recorder().hasState(KeeperState.Expired));
             refused("its handle is dead", KeeperException.SessionExpiredException.class, () -> silent.zk().exists(root, false));
         }
@@ -176,7 +176,7 @@ final class SessionScenarios {
         wire.cut();
         becomes("disconnected", 10_000, true, () -> session.recorder().hasState(KeeperState.Disconnected));
         TestSessions.resume(stage.address(), 20_000, session.zk().getSessionId(), session.zk().getSessionPasswd()).close();
-        wire.mend();
+        wire.restore();
         becomes("expired", 20_000, true, () -> session.recorder().hasState(KeeperState.Expired));
         session.close();
     }

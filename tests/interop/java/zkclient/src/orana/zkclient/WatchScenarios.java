@@ -269,7 +269,7 @@ public final class WatchScenarios {
             other.zk().delete(root + "/deleted", -1);
             make(other.zk(), root + "/created");
             make(other.zk(), root + "/parent/child");
-            wire.mend();
+            wire.restore();
             List<String> missed = List.of("NodeChildrenChanged " + root + "/parent", "NodeCreated " + root + "/created",
                     "NodeDataChanged " + root + "/changed", "NodeDeleted " + root + "/deleted");
             becomes("what was missed", 10_000, missed, () -> recorder.nodeEvents().stream().sorted().toList());

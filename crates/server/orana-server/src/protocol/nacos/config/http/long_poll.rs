@@ -93,6 +93,7 @@ fn open(request: &ConfigRequest) -> Result<LongPoll, ConfigError> {
             request.header("Client-Version").unwrap_or_default(),
         ),
         is_current: true,
+        rejection: None,
         client: Some(request.client()),
     };
     let polls = &request.adapter.long_polls;

@@ -143,7 +143,7 @@ final class CacheScenarios {
         follow(stage, wire.address(), client -> {
             wire.cut();
             becomes("disconnected", 10_000, false, () -> client.getZookeeperClient().isConnected());
-        }, wire::mend);
+        }, wire::restore);
     }
 
     private static void newSession(ScenarioRunner stage) throws Exception {

@@ -62,7 +62,7 @@ final class LeaderScenarios {
             becomes("both take part", 5_000, 2, () -> second.getParticipants().size());
             wire.cut();
             becomes("it lets go while it cannot know", 5_000, false, first::hasLeadership);
-            wire.mend();
+            wire.restore();
             becomes("one leader again", 15_000, true, () -> first.hasLeadership() ^ second.hasLeadership());
             second.close();
             becomes("the first is still able to lead", 15_000, true, first::hasLeadership);

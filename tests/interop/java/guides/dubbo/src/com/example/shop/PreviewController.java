@@ -6,7 +6,7 @@ import org.apache.dubbo.rpc.RpcContext;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 
-/** The calls with a tag in docs/guides/canary-releases.md. */
+/** The calls with a tag in docs/guides/canary-deployments.md. */
 @RestController
 public class PreviewController {
     @DubboReference

@@ -166,7 +166,7 @@ final class OutcomeCases {
 
     /**
      * Over Triple, two timers of the consumer end a call at the same time. The one of {@code DeadlineFuture}
-     * reports a status of gRPC without Dubbo's code for a time-out.
+     * reports a status of gRPC without Dubbo's code for a timeout.
      */
     private static boolean isTimeout(RpcException error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {

@@ -20,7 +20,7 @@ import org.apache.dubbo.rpc.model.ProviderModel;
  *
  * <pre>
  *   registry=HOST:PORT|URL[|URL] name=APPLICATION [mode=interface|instance|all] [session=MILLIS]
- * [centres=on|off]
+ * [centers=on|off]
  *       [retry=MILLIS] [host=ADDRESS] [metadata=local|remote] [ssl-ca=FILE]
  *   provider: port=PORT [region=NAME]
  *   consumer: [rate=CALLS_PER_SECOND] [timeout=MILLIS] [trace=on]
@@ -102,9 +102,9 @@ public final class DubboApplication {
 
     private static RegistryConfig registry(String address, Arguments arguments) {
         RegistryConfig registry = new RegistryConfig(address.contains("://") ? address : "zookeeper://" + address);
-        boolean centres = arguments.on("centres", true);
-        registry.setUseAsConfigCenter(centres);
-        registry.setUseAsMetadataCenter(centres);
+        boolean centers = arguments.on("centers", true);
+        registry.setUseAsConfigCenter(centers);
+        registry.setUseAsMetadataCenter(centers);
         registry.setTimeout(30_000);
         Map<String, String> parameters = new HashMap<>();
         if (arguments.has("session")) {

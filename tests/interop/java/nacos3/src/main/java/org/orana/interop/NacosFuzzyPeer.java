@@ -26,7 +26,7 @@ public final class NacosFuzzyPeer {
     public static void main(String[] arguments) throws Exception {
         Properties properties = new Properties();
         properties.put("serverAddr", arguments[0]);
-        // Two loops of the client occupy its default pool on two processors, and the request never leaves.
+        // Two loops of the client occupy its default pool on two CPUs, and the request never leaves.
         properties.put("clientWorkerThreadCount", "4");
         NamingService naming = NacosFactory.createNamingService(properties);
         naming.registerInstance("watcher", "10.0.0.9", 9);

@@ -1,0 +1,152 @@
+//! `orana gate`: readiness gates, which keep a new process out of the instance lists until it is ready.
+
+use clap::{Args, Subcommand};
+use orana_api::TimeSpan;
+use orana_api::gates::{DeleteGate, Gate, GateSettings, ListGates, SetGate};
+
+use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
+use crate::args::operator_args::OperatorArgs;
+use crate::failure::CommandError;
+use crate::terminal::table_cell::row;
+
+/// The arguments of `orana gate`.
+#[derive(Args)]
+#[command(after_help = "\
+Examples:
+  orana gate set order -n prod
+  orana gate set -n prod --no-probe --delay 20s
+  orana gate set legacy -n prod --exempt")]
+pub(crate) struct GateCommand {
+    #[command(subcommand)]
+    action: GateAction,
+    #[command(flatten)]
+    namespace: NamespaceArgs,
+    #[command(flatten)]
+    client: OperatorArgs,
+}
+
+#[derive(Subcommand)]
+enum GateAction {
+    /// List gates and the instances that they hold (the default)
+    List(AllNamespacesArgs),
+    /// Set the gate of a service or namespace, replacing the previous one
+    Set(SetArgs),
+    /// Delete the gate of a service or namespace, and release its instances
+    Delete(SubjectArgs),
+}
+
+#[derive(Args)]
+struct SubjectArgs {
+    /// Application or INTERFACE::, optionally followed by @GROUP [default: the whole namespace]
+    service: Option<String>,
+}
+
+#[derive(Args)]
+struct SetArgs {
+    #[command(flatten)]
+    subject: SubjectArgs,
+    /// Port of the readiness endpoint [default: from the registration]
+    #[arg(long)]
+    port: Option<u16>,
+    /// Path of the readiness endpoint [default: from the registration, usually /actuator/health/readiness]
+    #[arg(long)]
+    path: Option<String>,
+    /// Hold each new instance for the delay, without probing it
+    #[arg(long, conflicts_with_all = ["port", "path"])]
+    no_probe: bool,
+    /// How long to hold an instance whose readiness is unknown [default: 30s]
+    #[arg(long, value_name = "TIME")]
+    delay: Option<TimeSpan>,
+    /// How long to hold an instance whose probe fails [default: 5m]
+    #[arg(long, value_name = "TIME")]
+    max_wait: Option<TimeSpan>,
+    /// Release instances early to keep this percentage serving, and at least one [default: 25]
+    #[arg(long, value_name = "PERCENT")]
+    min_serving_percent: Option<u8>,
+    /// Exempt the service from the gate of its namespace
+    #[arg(long, requires = "service")]
+    exempt: bool,
+}
+
+impl SubjectArgs {
+    fn describe(&self, namespace: &str) -> String {
+        match &self.service {
+            Some(service) => format!("`{service}` in namespace `{namespace}`"),
+            None => format!("all services in namespace `{namespace}`"),
+        }
+    }
+}
+
+impl GateCommand {
+    pub(crate) fn run(self) -> Result<(), CommandError> {
+        let client = &self.client;
+        match self.action {
+            GateAction::List(all) => list(client, all.or(|| self.namespace.or_default(client))?),
+            GateAction::Set(arguments) => {
+                let namespace = self
+                    .namespace
+                    .of_subject(client, arguments.subject.service.as_deref())?;
+                let message = format!("set the readiness gate of {}", arguments.subject.describe(&namespace));
+                let request = SetGate {
+                    namespace,
+                    service: arguments.subject.service,
+                    settings: GateSettings {
+                        enabled: Some(!arguments.exempt),
+                        probe: Some(!arguments.no_probe),
+                        port: arguments.port,
+                        path: arguments.path,
+                        delay: arguments.delay,
+                        max_wait: arguments.max_wait,
+                        min_serving_percent: arguments.min_serving_percent,
+                    },
+                };
+                client.report(&client.send(&request)?, &message)
+            }
+            GateAction::Delete(subject) => {
+                let namespace = self.namespace.of_subject(client, subject.service.as_deref())?;
+                let message = format!("deleted the readiness gate of {}", subject.describe(&namespace));
+                let service = subject.service;
+                client.report(&client.send(&DeleteGate { namespace, service })?, &message)
+            }
+        }
+    }
+}
+
+fn describe_probe(gate: &Gate) -> String {
+    let settings = &gate.settings;
+    let path = settings.path.as_deref().unwrap_or("readiness");
+    match settings.port {
+        _ if settings.enabled == Some(false) => "exempt".to_owned(),
+        _ if settings.probe == Some(false) => "none".to_owned(),
+        Some(port) => format!("{path} at port {port}"),
+        None => path.to_owned(),
+    }
+}
+
+fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+    let list = client.send(&ListGates {
+        namespace: namespace.clone(),
+    })?;
+    note_if_empty(list.gates.len(), namespace.as_deref());
+    let rows = list.gates.iter().map(|gate| {
+        row([
+            &gate.namespace,
+            &gate.service.as_deref().unwrap_or("(all)").to_owned(),
+            &describe_probe(gate),
+            &gate.settings.delay.map(|span| span.to_string()),
+            &gate.settings.max_wait.map(|span| span.to_string()),
+            &gate.settings.min_serving_percent.map(|percent| format!("{percent}%")),
+            &Vec::from_iter(gate.held.iter().map(|held| held.address.clone())),
+        ])
+    });
+    let headings = [
+        "NAMESPACE",
+        "SERVICE",
+        "PROBE",
+        "DELAY",
+        "MAX_WAIT",
+        "MIN_SERVING",
+        "HELD",
+    ];
+    client.print_rows(&list, headings, rows, None)
+}

@@ -1,0 +1,205 @@
+//! The progress of a rollout in words, and the wait for its end.
+
+use std::time::{Duration, Instant};
+
+use orana_api::rollouts::{CheckResult, DEFAULT_PERCENT, GetRollout, Rollout, RolloutPolicy, RolloutState};
+
+use crate::args::operator_args::OperatorArgs;
+use crate::failure::{CommandError, FailureKind};
+use crate::terminal::print;
+use crate::terminal::table_cell::{TableCell, row};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The rollout outlasts a restart of the cluster, so the wait should too.
+const MAX_OUTAGE: Duration = Duration::from_mins(5);
+
+fn describe_result(result: Option<CheckResult>) -> &'static str {
+    match result {
+        Some(CheckResult::Passed) => "healthy",
+        Some(CheckResult::Failed) => "failing",
+        Some(CheckResult::TimedOut) => "failing: no response",
+        Some(CheckResult::Inconclusive) => "not checked: no usable answer, such as status 404 or 401",
+        Some(CheckResult::NoEndpoint) => "not checked: no HTTP service is registered at this address",
+        Some(CheckResult::NotAllowed) => "not checked: outside `health-check-networks`",
+        Some(CheckResult::Unreachable) => "not checked: cannot connect",
+        Some(CheckResult::Rejected) => "rejected the content",
+        Some(CheckResult::NotDelivered) => "has not fetched the new content",
+        Some(CheckResult::Gone) => "gone",
+        None => "not checked yet",
+    }
+}
+
+pub(super) fn describe_policy(policy: &RolloutPolicy) -> String {
+    let mut parts = vec![
+        format!("percent {}", policy.percent.unwrap_or(DEFAULT_PERCENT)),
+        format!("bake {}", policy.bake_time()),
+    ];
+    parts.extend((policy.time_only == Some(true)).then(|| "time only".to_owned()));
+    parts.extend((policy.rollback_without_baseline == Some(true)).then(|| "rollback without baseline".to_owned()));
+    parts.extend(policy.health_port.map(|port| format!("health port {port}")));
+    parts.extend(policy.health_path.iter().map(|path| format!("health path {path}")));
+    let limit = policy.query_max.unwrap_or_default();
+    parts.extend(
+        policy
+            .query
+            .iter()
+            .map(|query| format!("query {query} at most {limit}")),
+    );
+    parts.join(", ")
+}
+
+/// Such as `1, 3, 12 instances, for 5m each`.
+pub(in crate::command) fn describe_plan(rollout: &Rollout) -> String {
+    let sizes = Vec::from_iter(rollout.stages.iter().map(|stage| stage.instances.to_string()));
+    let noun = if sizes == ["1"] { "instance" } else { "instances" };
+    format!(
+        "{} {noun}, for {} each",
+        sizes.join(", then "),
+        rollout.policy.bake_time()
+    )
+}
+
+/// Such as `canaries: 2 healthy, 1 not checked`; `None` if the group is empty.
+fn describe_group(rollout: &Rollout, are_canaries: bool) -> Option<String> {
+    let group = rollout
+        .instances
+        .iter()
+        .filter(|one| one.canary_since.is_some() == are_canaries);
+    let results = Vec::from_iter(group.map(|one| one.latest()));
+    let healthy = results
+        .iter()
+        .filter(|result| **result == Some(CheckResult::Passed))
+        .count();
+    let failing = results
+        .iter()
+        .filter(|result| result.is_some_and(CheckResult::is_failure))
+        .count();
+    let counts = [
+        (healthy, "healthy"),
+        (failing, "failing"),
+        (results.len() - healthy - failing, "not checked"),
+    ];
+    let parts = counts.iter().filter(|(count, _)| *count > 0);
+    let parts = Vec::from_iter(parts.map(|(count, label)| format!("{count} {label}"))).join(", ");
+    (!results.is_empty()).then(|| format!("{}: {parts}", if are_canaries { "canaries" } else { "baseline" }))
+}
+
+/// Where the rollout stands, and what to do next.
+pub(super) fn summary(rollout: &Rollout) -> String {
+    let name = format!(
+        "the rollout of `{}` in namespace `{}`",
+        rollout.config.data_id, rollout.config.namespace
+    );
+    let stage = format!("stage {} of {}", rollout.stage + 1, rollout.stages.len());
+    let cause = rollout.cause.as_ref().map(ToString::to_string).unwrap_or_default();
+    let mut parts = vec![match rollout.state {
+        RolloutState::Running => format!("{name} is in {stage} until {}", rollout.bake_ends_at().text()),
+        RolloutState::Paused => format!("{name} is paused in {stage}: {cause}"),
+        RolloutState::Completed => format!("{name} has completed"),
+        RolloutState::RolledBack => format!("{name} was rolled back in {stage}: {cause}"),
+        RolloutState::Aborted | RolloutState::Superseded => format!("{name} ended in {stage}: {cause}"),
+    }];
+    if rollout.state.is_active() {
+        parts.extend(
+            [true, false]
+                .into_iter()
+                .filter_map(|are_canaries| describe_group(rollout, are_canaries)),
+        );
+    }
+    if rollout.state == RolloutState::Paused {
+        parts.push("continue with `orana rollout resume`, `promote` or `abort`".to_owned());
+    }
+    if rollout.state.is_taken_back() {
+        parts.push(
+            "the canaries have the previous content again, but anything they did with the new one remains".to_owned(),
+        );
+        if !rollout.added_keys.is_empty() {
+            let keys = rollout.added_keys.join(", ");
+            parts.push(format!(
+                "restart them to clear the added keys, which Spring keeps: {keys}"
+            ));
+        }
+    }
+    parts.join("; ")
+}
+
+pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), CommandError> {
+    if client.is_structured() {
+        return client.print(rollout);
+    }
+    let reason = rollout
+        .reason
+        .as_ref()
+        .map(|reason| format!(": {reason}"))
+        .unwrap_or_default();
+    print::text(&format!(
+        "{}\nstarted by {}{reason}\nstages: {}\npolicy: {}\n",
+        summary(rollout),
+        rollout.by,
+        describe_plan(rollout),
+        describe_policy(&rollout.policy)
+    ))?;
+    let instances = rollout
+        .instances
+        .iter()
+        .map(|one| (one.host.as_str(), one.canary_since.is_some(), &one.checks));
+    let queries = [
+        ("(query)", true, &rollout.canary_query),
+        ("(query)", false, &rollout.baseline_query),
+    ];
+    let mut lanes = Vec::from_iter(instances.chain(queries).filter(|(.., checks)| !checks.is_empty()));
+    lanes.sort_by_key(|(_, is_canary, _)| !is_canary);
+    let rows = lanes.into_iter().map(|(host, is_canary, checks)| {
+        let last_failure = checks.iter().rev().find(|span| span.result.is_failure());
+        row([
+            &host.to_owned(),
+            &if is_canary { "canary" } else { "baseline" }.to_owned(),
+            &describe_result(checks.last().map(|span| span.result)).to_owned(),
+            &checks.last().map(|span| span.since),
+            &last_failure.map(|span| span.since),
+        ])
+    });
+    print::table(
+        &["HOST", "GROUP", "LATEST_CHECK", "SINCE", "FAILED_AT"],
+        &Vec::from_iter(rows),
+    )
+}
+
+/// Prints each change until the rollout is no longer running. Fails unless it has completed.
+pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> Result<(), CommandError> {
+    let question = GetRollout {
+        config: rollout.config.clone().into(),
+        content: false,
+    };
+    let mut shown = String::new();
+    let mut answered_at = Instant::now();
+    while rollout.state == RolloutState::Running {
+        let progress = summary(&rollout);
+        if progress != shown {
+            print::note(&progress);
+            shown = progress;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+        // Behind a load balancer, the member that answers may not have the rollout's latest step yet.
+        let latest = match client.send_until(answered_at + MAX_OUTAGE, &question) {
+            Err(CommandError::Message(FailureKind::NotFound, _)) if answered_at.elapsed() < MAX_OUTAGE => continue,
+            response => response?.rollout,
+        };
+        answered_at = Instant::now();
+        if latest.id > rollout.id {
+            let message = "the rollout has ended and another one has started; see `orana config history`";
+            return Err(CommandError::new(FailureKind::Failed, message));
+        }
+        let has_ended = !latest.state.is_active();
+        if latest.id == rollout.id && (has_ended || latest.revision >= rollout.revision) {
+            rollout = latest;
+        }
+    }
+    if rollout.state == RolloutState::Completed {
+        return client.report(&rollout, &summary(&rollout));
+    }
+    if client.is_structured() {
+        client.print(&rollout)?;
+    }
+    Err(CommandError::new(FailureKind::Failed, summary(&rollout)))
+}

@@ -1,0 +1,232 @@
+## Names that do not resolve
+
+message-near-namespace = <code>{ $name }</code> is requested in namespace <code>{ $requested }</code>, but exists in <code>{ $actual }</code>. Check the namespace ID on both sides.
+message-near-group = <code>{ $name }</code> is requested in group <code>{ $requested }</code>, but exists in <code>{ $actual }</code>. Check the group on both sides.
+message-near-version = <code>{ $name }</code> is requested with version <code>{ $requested }</code>, but provided with <code>{ $actual }</code>. Check <code>version</code> on both sides.
+message-near-dubbo-group = <code>{ $name }</code> is requested with Dubbo group <code>{ $requested }</code>, but provided with <code>{ $actual }</code>. Check <code>group</code> on both sides.
+message-near-extension = <code>{ $requested }</code> does not exist, but <code>{ $actual }</code> does. Check the file extension in the client’s settings.
+message-near-name = <code>{ $requested }</code> is requested, but the name is <code>{ $actual }</code>. Check the spelling, package or profile.
+message-near-register-mode = <code>{ $actual }</code> registers only as an application, where a Dubbo 2 consumer does not look for <code>{ $name }</code>. Set <code>register-mode=all</code> on the provider.
+message-near-no-mapping = No mapping leads to the Dubbo 3 application <code>{ $actual }</code>. If it provides <code>{ $name }</code>, give it a metadata center or set <code>provided-by</code> on the consumer.
+message-caution-only-tagged = Every instance has a tag, such as <code>{ $tag }</code>, so Dubbo calls without a matching tag find no provider.
+message-caution-only-triple = Every instance offers only the Triple protocol, which <code>{ $application }</code> cannot call with Dubbo { $release }.
+message-caution-vip-address = Every instance has another Eureka VIP address, such as <code>{ $vip }</code>, and Spring Cloud looks up that name. Check <code>eureka.instance.virtual-host-name</code>.
+message-fault-disabled-by-client = { $address } has registered itself as disabled or out of service.
+message-fault-disabled-by-operator = { $address } was disabled by { $user }.
+message-fault-drained = { $address } is drained.
+message-fault-starting = { $address } is still starting.
+message-fault-zero-weight = { $address } has the weight 0.
+message-explain-canary-release = A canary release is in progress. Its clients get its content, also after later changes.
+message-explain-blocked = The rule <code>{ $rule }</code> leaves consumers of <code>{ $id }</code> without a provider.
+message-explain-client-absent = <code>{ $client }</code> does not subscribe or listen to <code>{ $name }</code>.
+message-explain-config-exists = <code>{ $id }</code> exists.
+message-explain-name-missing = No instance or config has the name <code>{ $name }</code> in namespace <code>{ $namespace }</code>, group <code>{ $group }</code>.
+message-explain-partial = The clients of these members are missing, because they are not responding: { $members }.
+message-explain-service-lost = <code>{ $name }</code> has lost all its instances in namespace <code>{ $namespace }</code>.
+message-explain-serving = { $serving } of { $total } instances of <code>{ $id }</code> are serving.
+message-share-needs-weights = These shares hold only for callers that balance by weight. Spring Cloud’s default load balancer splits calls evenly.
+message-share-warm-up = Dubbo 3 consumers that discover providers by interface may ignore the warm-up, and give a new instance its full share at once.
+services-share-estimate = Shares are estimated from weights. They hold for Dubbo’s random and round-robin load balancers, once warm-up has ended.
+search-kind-client = Clients
+search-kind-former-service = Former services
+
+## Problems of clients and lost instances
+
+overview-no-failures = No consumer is without a provider.
+overview-trend-serving = Serving instances
+overview-trend-without-provider = Subscribers without a provider
+overview-trend-clients = Client processes
+overview-trend-earlier = was { $count }, { $age } ago
+overview-trend-start = { $member } started
+services-cause-crashed = Its last instance stopped without deregistering
+message-fault-last-lost = Its last instance, { $address }, stopped without deregistering.
+message-hint-member-crashed = Member { $member } restarted after a crash at about the same time. Check that the clients can reach the cluster.
+message-hint-member-restarted = Member { $member } was restarted at about the same time. Check that the clients can reach the cluster.
+message-hint-member-unreachable = Member { $member } is not responding. Check that the clients know the addresses of the other members.
+problem-lost-together = { $count ->
+    [one] 1 instance was lost
+   *[other] { $count } instances were lost together
+  }
+problem-instances-lost = { $total } services down
+problem-cause-instances-lost = They stopped without deregistering: a host or a network may have failed.
+problem-headline-instances-lost = { $total } services are down.
+problem-action-instances-lost = View timeline
+problem-service-down = Down
+problem-service-warn = Degraded
+problem-service-serving = { $count } of { $total } serving
+problem-cannot-find = { $application } cannot find { $name }
+problem-client-cannot-find = A client cannot find { $name }
+problem-unresolved-subscription = Unresolved subscription
+problem-cause-unresolved-subscription = { $count ->
+    [one] 1 process gets an empty instance list.
+   *[other] { $count } processes get an empty instance list.
+  }
+problem-headline-unresolved-subscription = { $subject }.
+problem-action-unresolved-subscription = View client
+problem-config-not-found = Config not found
+problem-cause-config-not-found = { $count ->
+    [one] 1 process listens to a config that does not exist.
+   *[other] { $count } processes listen to a config that does not exist.
+  }
+problem-headline-config-not-found = { $subject }.
+problem-action-config-not-found = View client
+problem-stale-client = Out of date
+problem-cause-stale-client = { $count ->
+    [one] 1 process has not received a change of <code>{ $reason }</code> for more than a minute. It may be hanging.
+   *[other] { $count } processes have not received a change of <code>{ $reason }</code> for more than a minute. They may be hanging.
+  }
+problem-action-stale-client = View client
+problem-client-rejected = Requests are rejected
+problem-cause-client-rejected = Check its credentials and role bindings. Latest reason: { $reason }.
+problem-action-client-rejected = View audit log
+problem-client-reconnecting = Keeps reconnecting
+problem-cause-client-reconnecting = It lost its registration { $count } times in ten minutes. Check for restarts, long pauses and proxy timeouts.
+problem-action-client-reconnecting = View timeline
+problem-address-conflict = Address conflict
+problem-cause-address-conflict = Clients on { $count } hosts register this address: { $reason }. Set the IP address that each one registers.
+problem-action-address-conflict = View clients
+
+## Mutes and retired services
+
+mute = Mute
+mute-for-hour = Mute for 1 hour
+mute-for-day = Mute for 24 hours
+mute-as-expected = Mark as expected…
+mute-count = { $count ->
+    [one] 1 muted problem
+   *[other] { $count } muted problems
+  }
+mute-by = Muted by { $user } until { $until }
+mute-hint = A muted problem raises no alert and is not sent to webhooks, also if it ends and returns.
+mute-duration = Duration
+mute-duration-1h = 1 hour
+mute-duration-24h = 24 hours
+mute-duration-7d = 7 days
+mute-duration-90d = 90 days
+mute-title-mute = Mute a problem in
+mute-title-unmute = Unmute a problem in
+mute-title-retire = Retire services in
+mute-confirm-mute = Mute
+mute-confirm-unmute = Unmute
+mute-confirm-retire = Retire selected
+retire = Retire…
+retire-by = Retired by { $user }
+retire-hint = Retire a service that was shut down on purpose. It no longer counts as down, keeps its events, and returns when an instance registers.
+retire-still-consumed = { $count ->
+    [one] Still has 1 consumer
+   *[other] Still has { $count } consumers
+  }
+message-unknown-problem = There is no problem <code>{ $id }</code>. It may have ended.
+message-problem-not-muted = The problem <code>{ $id }</code> is not muted.
+message-service-not-down = <code>{ $id }</code> is not reported as having no instances, so there is nothing to retire.
+changes-did-mute = <b>{ $user }</b> muted a problem of { $subject }
+changes-did-unmute = <b>{ $user }</b> unmuted a problem of { $subject }
+changes-did-retire-service = <b>{ $user }</b> retired the service { $subject }
+
+## The page of a process
+
+clients-process = { $application } at { $host }
+clients-has-problems = { $count ->
+    [one] It has 1 problem.
+   *[other] It has { $count } problems.
+  }
+clients-gets-no-instances = It gets no instances of <code>{ $name }</code>.
+clients-one-of = One of { $count } processes of this application.
+clients-delivered-not-applied = Orana sees what was delivered, not what the application applied
+clients-version = Version { $count }
+clients-differences = Differences
+clients-this-process = This process
+clients-most-siblings = { $count ->
+    [one] The other one
+   *[other] Most of the other { $count }
+  }
+clients-rejections = Rejected requests from its host
+clients-connections = Connections
+clients-matched-by = Matched by
+clients-match-name = Its own identity
+clients-match-host = Host (inferred)
+clients-match-data-id = Data ID (inferred)
+clients-may-be-several = These connections register one service at several addresses, so they may belong to several processes.
+
+## The timeline
+
+section-events = Events
+timeline-subtitle = Instances, configs, rules, drains and members, grouped by cause.
+timeline-filter = Service, data ID, IP address or user
+timeline-problems-only = Problems only
+timeline-histogram = Events per { $step }
+timeline-normal = Normal
+timeline-warning = Warning
+timeline-critical = Critical
+timeline-type = Type
+timeline-type-instance = Instance
+timeline-type-config = Config
+timeline-type-rule = Rule
+timeline-type-drain = Drain
+timeline-type-cluster = Cluster
+timeline-count = { $count ->
+    [one] 1 event
+   *[other] { $count } events
+  }
+timeline-lost-together = { $count ->
+    [one] 1 instance
+   *[other] { $count } instances
+  } of { $services ->
+    [one] { $service }
+   *[other] { $services } services
+  } lost
+timeline-instances-changed = { $count ->
+    [one] 1 instance
+   *[other] { $count } instances
+  } of { $services ->
+    [one] { $service }
+   *[other] { $services } services
+  } changed
+timeline-delivered = { $count } of { $total } subscribers notified within { $time }
+timeline-late = { $count } late: { $clients }
+timeline-member-started = Member { $member } started
+timeline-member-started-after-crash = Member { $member } started after an unclean shutdown
+timeline-member-stopped = Member { $member } shut down
+timeline-member-elected = Member { $member } was elected leader
+timeline-member-quorum-lost = Member { $member } lost quorum
+timeline-member-quorum-restored = Member { $member } has quorum again
+
+## Webhooks
+
+section-webhooks = Webhooks
+webhooks-subtitle = The leader sends problems, recoveries and changes to these receivers.
+webhooks-empty = No webhooks yet.
+webhooks-no-deliveries = Nothing has been sent yet.
+webhooks-notifications = { $count ->
+    [0] Test message
+    [one] 1 notification
+   *[other] { $count } notifications
+  }
+webhooks-delivered = Delivered
+webhooks-failed = Failed
+webhooks-title-new = New webhook
+webhooks-title-test = Test { $name }
+webhooks-title-delete = Delete { $name }
+webhooks-hint-new = The URL and the secret cannot be shown again.
+webhooks-hint-test = This member sends one test message.
+webhooks-hint-delete = The receiver gets no further messages.
+webhooks-confirm-new = Create
+webhooks-confirm-test = Send test
+webhooks-confirm-delete = Delete
+webhooks-format = Format
+webhooks-format-standard = Standard Webhooks
+webhooks-format-slack = Slack
+webhooks-format-dingtalk = DingTalk
+webhooks-format-feishu = Feishu
+webhooks-format-wecom = WeCom
+webhooks-secret = Signing secret, if the receiver has one
+webhooks-proxy = HTTP proxy, if one is needed
+webhooks-namespaces = Only these namespaces; if none is selected, all of them and the cluster
+webhooks-changes = Also send changes, without their content
+message-invalid-webhook-name = Use 1 to 64 letters, digits, <code>-</code>, <code>_</code> and <code>.</code>.
+message-invalid-webhook-url = The URL must start with <code>https://</code> or <code>http://</code>.
+message-invalid-webhook-secret = Standard Webhooks needs <code>whsec_</code> followed by 24 to 64 bytes in Base64. Slack and WeCom take no secret.
+message-unknown-webhook = There is no webhook <code>{ $name }</code>.
+message-webhook-exists = The webhook <code>{ $name }</code> exists. Delete it first.
+changes-did-add-webhook = <b>{ $user }</b> created the webhook { $subject }
+changes-did-remove-webhook = <b>{ $user }</b> deleted the webhook { $subject }

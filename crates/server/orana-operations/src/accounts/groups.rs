@@ -1,0 +1,93 @@
+//! The role bindings of the groups of identity providers.
+
+use std::sync::Arc;
+
+use orana_access::{AccountKind, Caller, Group, normalize_group};
+use orana_api::message;
+use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup, UserGroup, UserGroupList};
+use orana_core::audit::{AuditEvent, AuditedAccount};
+use orana_state::RecordWrite;
+use orana_state::audit::AuditNote;
+
+use super::audited;
+use super::bindings::{BindingChange, describe_bindings};
+use crate::search_words::SearchWords;
+use crate::{OperationError, OperationResult, Operations};
+
+fn describe_group(group: &Group) -> UserGroup {
+    UserGroup {
+        name: group.name.clone(),
+        bindings: describe_bindings(&group.bindings),
+    }
+}
+
+fn parse_group_name(name: &str) -> OperationResult<String> {
+    normalize_group(name).ok_or_else(|| {
+        let reason = message!(
+            InvalidGroupName,
+            "expected `oidc:NAME` or `ldap:DN`, in at most 512 bytes"
+        );
+        OperationError::invalid("name", reason)
+    })
+}
+
+impl Operations {
+    /// Lists the groups that have role bindings.
+    pub async fn list_groups(self: &Arc<Self>, _: &Caller, request: ListGroups) -> OperationResult<UserGroupList> {
+        let words = SearchWords::new(request.q.as_deref());
+        let mut groups = self.member.read(Group::all);
+        groups.retain(|group| words.occur_in(&group.name));
+        let selected = self.pages(&request).describing(&groups, describe_group)?;
+        Ok(UserGroupList {
+            page: selected.page,
+            groups: selected.rows,
+        })
+    }
+
+    /// Gives role bindings to a group.
+    pub async fn add_group(self: &Arc<Self>, caller: &Caller, request: AddGroup) -> OperationResult<UserGroup> {
+        let mut group = Group::new(parse_group_name(&request.name)?);
+        BindingChange::new(request.role, request.scopes, request.bindings)?
+            .apply_to(&mut group.bindings, AccountKind::External)?;
+        self.store_group(caller, AuditEvent::GroupAdded, request.reason, &group, group.save())
+            .await
+    }
+
+    /// Changes the role bindings of a group.
+    pub async fn change_group(self: &Arc<Self>, caller: &Caller, request: ChangeGroup) -> OperationResult<UserGroup> {
+        let mut group = self.stored_group(&request.name)?;
+        BindingChange::new(request.role, request.scopes, request.bindings)?
+            .apply_to(&mut group.bindings, AccountKind::External)?;
+        self.store_group(caller, AuditEvent::GroupUpdated, request.reason, &group, group.save())
+            .await
+    }
+
+    /// Removes the role bindings of a group.
+    pub async fn remove_group(self: &Arc<Self>, caller: &Caller, request: RemoveGroup) -> OperationResult<UserGroup> {
+        let group = self.stored_group(&request.name)?;
+        self.store_group(caller, AuditEvent::GroupRemoved, request.reason, &group, group.remove())
+            .await
+    }
+
+    fn stored_group(&self, name: &str) -> OperationResult<Group> {
+        let name = parse_group_name(name)?;
+        let group = self.member.read(|state| Group::read(state, &name))?;
+        group
+            .ok_or_else(|| OperationError::not_found(message!(UnknownGroup, "there is no group `{name}`", name = name)))
+    }
+
+    async fn store_group(
+        &self,
+        caller: &Caller,
+        event: fn(AuditedAccount) -> AuditEvent,
+        reason: Option<String>,
+        group: &Group,
+        write: RecordWrite,
+    ) -> OperationResult<UserGroup> {
+        self.check_accounts_enabled()?;
+        let note = AuditNote::new(event(audited(&group.name, &group.bindings)), reason.as_deref());
+        self.commit_account_change(caller, note, &group.name, vec![write])
+            .await?;
+        Ok(describe_group(group))
+    }
+}

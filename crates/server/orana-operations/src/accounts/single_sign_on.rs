@@ -1,0 +1,198 @@
+//! Logins with OpenID Connect, personal tokens, and the login tests of `orana auth test-login`.
+
+use std::sync::Arc;
+
+use orana_access::{
+    Account, Caller, FailureCause, Group, Identity, LoginFailure, OidcAttempt, ProviderKind, SsoError, random_text,
+};
+use orana_api::accounts::Login;
+use orana_api::sso::{
+    AddPersonalToken, FailedLoginStep, FinishOidcLogin, LoginStep, LoginTest, PersonalToken, StartOidcLogin,
+    StartedOidcLogin, TEST_STATE_PREFIX, TestLdapLogin, TestOidcLogin, TestedIdentity, UserGroup,
+};
+use orana_api::{ProblemCode, message};
+use orana_core::Secret;
+use orana_state::State;
+
+use super::bindings::describe_bindings;
+use super::new_login;
+use crate::{OperationError, OperationResult, Operations};
+
+impl From<SsoError> for OperationError {
+    fn from(error: SsoError) -> OperationError {
+        let (code, cause) = match error {
+            SsoError::Denied(denial) => return denial.into(),
+            SsoError::NoRole(name) => (
+                ProblemCode::Forbidden,
+                message!(
+                    SsoNoRole,
+                    "`{name}` is in no group that has a role; ask an administrator to give one of your groups a role \
+                     with `orana group create`",
+                    name = name
+                ),
+            ),
+            SsoError::Provider(failure) if failure.cause == FailureCause::Rejected => (
+                ProblemCode::Unauthorized,
+                message!(
+                    SsoRejected,
+                    "single sign-on was rejected at the step `{step}`; start the login again; the audit log has the reason",
+                    step = failure.step
+                ),
+            ),
+            SsoError::Provider(failure) => (
+                ProblemCode::BadGateway,
+                message!(
+                    SsoUnavailable,
+                    "single sign-on is unavailable at the step `{step}`; local users can still log in, and an \
+                     administrator can find the cause with `orana auth test-login`",
+                    step = failure.step
+                ),
+            ),
+        };
+        OperationError::new(code, cause)
+    }
+}
+
+impl Operations {
+    /// Starts a login with OpenID Connect.
+    pub async fn start_oidc_login(
+        self: &Arc<Self>,
+        caller: &Caller,
+        _: StartOidcLogin,
+    ) -> OperationResult<StartedOidcLogin> {
+        self.check_oidc_enabled()?;
+        let login_secret = new_login_secret("")?;
+        let attempt = OidcAttempt::new(login_secret.clone());
+        Ok(StartedOidcLogin {
+            authorization_url: self.access.start_oidc_login(caller.origin(), &attempt).await?,
+            login_secret,
+        })
+    }
+
+    /// Finishes a login with OpenID Connect, and starts a session.
+    pub async fn finish_oidc_login(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: FinishOidcLogin,
+    ) -> OperationResult<Login> {
+        self.check_oidc_enabled()?;
+        let attempt = OidcAttempt::new(request.login_secret);
+        let login = self
+            .access
+            .finish_oidc_login(caller.origin(), &attempt, request.callback.expose());
+        let (user, session_token) = login.await?;
+        Ok(new_login(&user, session_token))
+    }
+
+    /// Generates a personal token. Only this response has it.
+    pub async fn add_personal_token(
+        self: &Arc<Self>,
+        caller: &Caller,
+        _: AddPersonalToken,
+    ) -> OperationResult<PersonalToken> {
+        let (user, token) = self.access.add_personal_token(caller).await?;
+        let expires_at = user.sso_expiry();
+        let expires_at = expires_at.ok_or_else(|| OperationError::internal("the new token has no expiry"))?;
+        Ok(PersonalToken {
+            token: token.into(),
+            expires_at,
+        })
+    }
+
+    /// Tries an LDAP login.
+    pub async fn test_ldap_login(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: TestLdapLogin,
+    ) -> OperationResult<LoginTest> {
+        let name = request
+            .name
+            .strip_prefix(ProviderKind::Ldap.prefix())
+            .unwrap_or(&request.name);
+        let identity = self
+            .access
+            .identify_with_ldap(caller.origin().address, name, request.password.expose());
+        Ok(self.report_test(identity.await))
+    }
+
+    /// Starts or finishes the test of an OIDC login.
+    pub async fn test_oidc_login(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: TestOidcLogin,
+    ) -> OperationResult<LoginTest> {
+        let address = caller.origin().address;
+        if let Some(login_secret) = request.login_secret {
+            let callback = request.callback.ok_or_else(|| OperationError::missing("callback"))?;
+            let attempt = OidcAttempt::new(login_secret);
+            return Ok(self.report_test(
+                self.access
+                    .identify_with_oidc(address, &attempt, callback.expose())
+                    .await,
+            ));
+        }
+        let login_secret = new_login_secret(TEST_STATE_PREFIX)?;
+        let attempt = OidcAttempt::new(login_secret.clone());
+        Ok(match self.access.oidc_authorization_url(address, &attempt).await {
+            Ok(authorization_url) => LoginTest {
+                started: Some(StartedOidcLogin {
+                    authorization_url,
+                    login_secret,
+                }),
+                ..LoginTest::default()
+            },
+            Err(failure) => self.report_test(Err(failure)),
+        })
+    }
+
+    fn report_test(&self, outcome: Result<Identity, LoginFailure>) -> LoginTest {
+        match outcome {
+            Ok(identity) => self.member.read(|state| describe_identity(state, identity)),
+            Err(LoginFailure { step, reason, .. }) => LoginTest {
+                failure: Some(FailedLoginStep { step, reason }),
+                ..LoginTest::default()
+            },
+        }
+    }
+
+    fn check_oidc_enabled(&self) -> OperationResult<()> {
+        if self.access.policy().sso.oidc.is_enabled() {
+            return Ok(());
+        }
+        Err(OperationError::not_found(
+            "this server has no OIDC provider; see the setting `oidc-issuer`",
+        ))
+    }
+}
+
+fn new_login_secret(prefix: &str) -> OperationResult<Secret> {
+    let random = random_text().map_err(OperationError::internal)?;
+    Ok(format!("{prefix}{random}").into())
+}
+
+fn describe_identity(state: &State, identity: Identity) -> LoginTest {
+    let account = Account::of_identity(state, &identity);
+    let reason = match (identity.groups.is_empty(), identity.provider) {
+        (true, ProviderKind::Oidc) => "the provider reports no groups; check its mappers and `oidc-groups-claim`",
+        (true, ProviderKind::Ldap) => "the directory reports no groups; without `memberOf`, set `ldap-group-filter`",
+        (false, _) => "none of the groups has a role; give one a role with `orana group create`",
+    };
+    let failure = account.bindings.is_empty().then(|| FailedLoginStep {
+        step: LoginStep::RoleMapping,
+        reason: reason.to_owned(),
+    });
+    let describe_group = |name: String| UserGroup {
+        bindings: describe_bindings(&Group::combined_bindings(state, std::slice::from_ref(&name))),
+        name,
+    };
+    LoginTest {
+        started: None,
+        identity: Some(TestedIdentity {
+            name: account.name,
+            subject: identity.subject,
+            groups: identity.groups.into_iter().map(describe_group).collect(),
+            bindings: describe_bindings(&account.bindings),
+        }),
+        failure,
+    }
+}

@@ -1,0 +1,135 @@
+//! Joins connections into application processes. No protocol identifies a process, so a process is an application on a
+//! host, and a connection that names no application is assigned by inference.
+
+use std::collections::BTreeMap;
+
+use orana_api::clients::ConnectionMatch;
+
+use super::near_match::is_config_of;
+
+/// What the assignment knows about one connection.
+pub(super) struct ConnectionFacts<'c> {
+    /// The host of its process, as far as the connection tells.
+    pub(super) host: &'c str,
+    pub(super) application: Option<&'c str>,
+    /// The data IDs that it listens to.
+    pub(super) data_ids: Vec<&'c str>,
+}
+
+/// One application on one host.
+#[derive(Debug, PartialEq)]
+pub(super) struct ClientProcess {
+    pub(super) application: Option<String>,
+    pub(super) host: String,
+    /// Positions in the list of connections; never empty.
+    pub(super) connections: Vec<(usize, ConnectionMatch)>,
+}
+
+impl ClientProcess {
+    /// `APPLICATION@HOST`, or only the host.
+    pub(super) fn name(&self) -> String {
+        match &self.application {
+            Some(application) => format!("{application}@{}", self.host),
+            None => self.host.clone(),
+        }
+    }
+}
+
+/// Each connection is in exactly one of the processes, which are sorted by host.
+pub(super) fn join_connections(connections: &[ConnectionFacts<'_>]) -> Vec<ClientProcess> {
+    let mut by_host: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    for (position, connection) in connections.iter().enumerate() {
+        by_host.entry(connection.host).or_default().push(position);
+    }
+    let hosts = by_host.into_iter();
+    hosts
+        .flat_map(|(host, positions)| processes_of_host(host, &positions, connections))
+        .collect()
+}
+
+fn processes_of_host(host: &str, positions: &[usize], connections: &[ConnectionFacts<'_>]) -> Vec<ClientProcess> {
+    let mut named: BTreeMap<&str, Vec<(usize, ConnectionMatch)>> = BTreeMap::new();
+    let mut unnamed = Vec::new();
+    for &position in positions {
+        match connections[position].application {
+            Some(name) => named.entry(name).or_default().push((position, ConnectionMatch::Name)),
+            None => unnamed.push(position),
+        }
+    }
+    let process = |application: Option<&str>, connections| ClientProcess {
+        application: application.map(str::to_owned),
+        host: host.to_owned(),
+        connections,
+    };
+    if named.is_empty() {
+        let evidence = match unnamed[..] {
+            [_] => ConnectionMatch::Name,
+            _ => ConnectionMatch::Host,
+        };
+        return vec![process(None, unnamed.iter().map(|one| (*one, evidence)).collect())];
+    }
+    let mut alone = Vec::new();
+    for position in unnamed {
+        let owner = infer_owner(&connections[position], &named);
+        match owner.and_then(|(name, evidence)| Some((named.get_mut(name)?, evidence))) {
+            Some((owned, evidence)) => owned.push((position, evidence)),
+            None => alone.push(process(None, vec![(position, ConnectionMatch::Name)])),
+        }
+    }
+    let named = named.into_iter().map(|(name, owned)| process(Some(name), owned));
+    named.chain(alone).collect()
+}
+
+/// Spring derives data IDs from the application's name. Of `pay` and `pay-api`, the longer name owns `pay-api.yaml`.
+fn infer_owner<'a, T>(
+    connection: &ConnectionFacts<'_>,
+    applications: &BTreeMap<&'a str, T>,
+) -> Option<(&'a str, ConnectionMatch)> {
+    let mut names = applications.keys().copied();
+    if applications.len() == 1 {
+        return Some((names.next()?, ConnectionMatch::Host));
+    }
+    let has_data_id = |name: &&str| connection.data_ids.iter().any(|data_id| is_config_of(data_id, name));
+    let name = names.filter(has_data_id).max_by_key(|name| name.len())?;
+    Some((name, ConnectionMatch::DataId))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each connection is `HOST APPLICATION DATA_ID…`, with `-` for no application.
+    fn join(connections: &[&str]) -> Vec<String> {
+        let facts = connections.iter().map(|text| {
+            let mut words = text.split(' ');
+            ConnectionFacts {
+                host: words.next().unwrap(),
+                application: words.next().filter(|name| *name != "-"),
+                data_ids: words.collect(),
+            }
+        });
+        let describe = |process: &ClientProcess| {
+            let connections = process.connections.iter().map(|(one, by)| format!(" {one}:{by}"));
+            process.name() + &String::from_iter(connections)
+        };
+        join_connections(&Vec::from_iter(facts)).iter().map(describe).collect()
+    }
+
+    #[test]
+    fn a_connection_without_a_name_joins_a_process_only_with_evidence() {
+        for (connections, expected) in [
+            (
+                &["a pay", "b pay", "a pay"][..],
+                &["pay@a 0:name 2:name", "pay@b 1:name"][..],
+            ),
+            (&["a pay", "a -"], &["pay@a 0:name 1:host"]),
+            (&["a -", "a -", "b -"], &["a 0:host 1:host", "b 2:name"]),
+            (
+                &["a pay", "a pay-api", "a - pay-api-dev.yml", "a - common.yml"],
+                &["pay@a 0:name", "pay-api@a 1:name 2:data_id", "a 3:name"],
+            ),
+        ] {
+            assert_eq!(join(connections), expected);
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! All client processes that a caller may see, with the names that they request and the names that they probably meant.
+//!
+//! A survey is built from the caller's own view, so no hint can name something outside its scopes. Callers with equal
+//! permissions share one for a few seconds if the registry is large (see `reuse.rs`).
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::Caller;
+use orana_api::diagnosis::NearMatch;
+use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, Snapshot};
+use orana_core::Timestamp;
+use orana_member::panic_policy::Mutex;
+
+use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, TYPO_SEARCH_TIME};
+use super::processes::{ClientProcess, join_connections};
+use super::subjects::is_read_by_dubbo;
+use super::table::{ClientTable, KnownClient};
+use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
+use crate::events::{self, EventQuery};
+use crate::limits::wait_for_turn;
+use crate::reuse::reuse_time;
+use crate::{OperationResult, Operations};
+
+/// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
+pub(super) const STALE_AFTER: Duration = Duration::from_mins(1);
+/// If a service's instances left more than this after those of a near match started, they did not move there.
+const DEPLOYMENT_TIME: Duration = Duration::from_mins(15);
+const MAX_SHARED_SURVEYS: usize = 8;
+const MAX_SEARCHED_SERVICES: usize = 100;
+const MAX_SEARCHED_DEPARTURES: usize = 2_000;
+
+pub(crate) struct ClientSurvey {
+    pub(super) table: ClientTable,
+    pub(super) processes: Vec<ClientProcess>,
+    /// One for each process.
+    pub(super) requests: Vec<ProcessRequests>,
+    pub(super) mistakes: Vec<Mistake>,
+    index: NameIndex,
+    /// Clients can also ask for names in a namespace that does not exist, and that the console cannot show.
+    pub(super) existing_namespaces: BTreeSet<String>,
+    /// The unanswered services that had instances, and whose near match is not where those went.
+    lost: BTreeSet<RequestedName>,
+}
+
+/// The surveys that may still be shown, the oldest one first.
+#[derive(Default)]
+pub(crate) struct SurveyCache(Mutex<VecDeque<SharedSurvey>>);
+
+struct SharedSurvey {
+    viewer: Caller,
+    survey: Arc<ClientSurvey>,
+    expires_at: Instant,
+}
+
+/// Remembers the revisions of the last minute, because a list knows the revision of its last change but not the time.
+#[derive(Default)]
+pub(crate) struct RevisionClock(Mutex<VecDeque<(Instant, i64)>>);
+
+impl RevisionClock {
+    pub(crate) fn record(&self, revision: i64, now: Instant) {
+        let mut samples = self.0.lock();
+        samples.push_back((now, revision));
+        while samples.get(1).is_some_and(|(at, _)| *at + STALE_AFTER <= now) {
+            samples.pop_front();
+        }
+    }
+
+    /// The latest revision that is older than [`STALE_AFTER`].
+    pub(super) fn settled(&self, now: Instant) -> Option<i64> {
+        let oldest = self.0.lock().front().copied();
+        oldest
+            .filter(|(at, _)| *at + STALE_AFTER <= now)
+            .map(|(_, revision)| revision)
+    }
+}
+
+impl SurveyCache {
+    fn find(&self, caller: &Caller, now: Instant) -> Option<Arc<ClientSurvey>> {
+        let shared = self.0.lock();
+        let mut usable = shared.iter().filter(|one| now < one.expires_at);
+        usable
+            .find(|one| one.viewer.sees_same_as(caller))
+            .map(|one| one.survey.clone())
+    }
+
+    fn insert(&self, viewer: &Caller, survey: &Arc<ClientSurvey>, now: Instant) {
+        self.prune(now);
+        let uses = survey.table.clients.iter().map(KnownClient::use_count);
+        let expires_at = now + reuse_time(uses.sum());
+        let mut shared = self.0.lock();
+        if now < expires_at && shared.len() < MAX_SHARED_SURVEYS {
+            shared.push_back(SharedSurvey {
+                viewer: viewer.clone(),
+                survey: survey.clone(),
+                expires_at,
+            });
+        }
+    }
+
+    pub(crate) fn prune(&self, now: Instant) {
+        self.0.lock().retain(|one| now < one.expires_at);
+    }
+}
+
+impl ClientSurvey {
+    fn new(table: ClientTable, snapshot: &Snapshot) -> OperationResult<ClientSurvey> {
+        let facts = Vec::from_iter(table.clients.iter().map(KnownClient::facts));
+        let processes = join_connections(&facts);
+        let mapped = mapped_applications(snapshot);
+        let mut requests = Vec::new();
+        let mut mistakes = Vec::new();
+        for (position, process) in processes.iter().enumerate() {
+            let mut of_process = ProcessRequests {
+                application: process.application.clone(),
+                ..ProcessRequests::default()
+            };
+            for (connection, _) in &process.connections {
+                let client = &table.clients[*connection];
+                client.add_requests(&mut of_process);
+                mistakes.extend(client.unreachable_interfaces().map(|(interface, application)| Mistake {
+                    process: position,
+                    requested: RequestedName::Service(interface),
+                    meant: SimilarName {
+                        name: RequestedName::Service(application),
+                        parts: vec![NamePart::RegisterMode],
+                    },
+                }));
+            }
+            of_process.unanswered.retain(|name| !mapped.contains(name));
+            requests.push(of_process);
+        }
+
+        let mut index = NameIndex::default();
+        let mut unanswered = requests.iter().flat_map(|process| &process.unanswered);
+        if unanswered.clone().any(RequestedName::is_config) {
+            add_configs(&mut index, snapshot);
+        }
+        if unanswered.any(|name| !name.is_config()) {
+            index.add_services(snapshot);
+        }
+        let deadline = Instant::now() + TYPO_SEARCH_TIME;
+        mistakes.extend(find_mistakes(&requests, &index, deadline));
+        let namespaces = Namespace::all(snapshot)?.into_iter();
+        Ok(ClientSurvey {
+            existing_namespaces: namespaces.map(|namespace| namespace.id.to_string()).collect(),
+            table,
+            processes,
+            requests,
+            mistakes,
+            index,
+            lost: BTreeSet::new(),
+        })
+    }
+
+    pub(super) fn connections(&self, process: usize) -> impl Iterator<Item = &KnownClient> + Clone {
+        let positions = self.processes[process].connections.iter();
+        positions.map(|(position, _)| &self.table.clients[*position])
+    }
+
+    /// Each namespace once for each process that uses it.
+    pub(crate) fn namespaces_of_processes(&self) -> impl Iterator<Item = &str> {
+        let namespaces = |process| BTreeSet::from_iter(self.connections(process).flat_map(KnownClient::namespaces));
+        (0..self.processes.len()).flat_map(namespaces)
+    }
+
+    /// What a process may mean with a name for which it gets nothing, whether or not that is a problem.
+    pub(super) fn near_match(&self, process: usize, name: &RequestedName, deadline: Instant) -> Option<NearMatch> {
+        let mut mistakes = self.mistakes.iter();
+        if let Some(mistake) = mistakes.find(|one| one.process == process && one.requested == *name) {
+            return Some(mistake.meant.describe(name));
+        }
+        let requests = &self.requests[process];
+        if !requests.unanswered.contains(name) || self.lost.contains(name) {
+            return None;
+        }
+        let similar = self.index.nearest(name, deadline);
+        let similar = similar.or_else(|| self.index.unmapped_application(name))?;
+        (!requests.answered.contains(&similar.name)).then(|| similar.describe(name))
+    }
+}
+
+pub(super) fn add_configs(index: &mut NameIndex, snapshot: &Snapshot) {
+    for id in ConfigId::all(snapshot.state(), None) {
+        if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && snapshot.shows_config(&id) {
+            index.add(RequestedName::Config(id));
+        }
+    }
+}
+
+/// Dubbo never removes an application from a mapping, and its consumers subscribe to all of them. Their request for the
+/// interface is the one that counts.
+fn mapped_applications(snapshot: &Snapshot) -> BTreeSet<RequestedName> {
+    let mut names = BTreeSet::new();
+    for service in snapshot.services() {
+        for application in &service.mapped_applications {
+            let id = ServiceId::new(&service.id.namespace, &service.id.group, application);
+            names.insert(RequestedName::Service(id));
+        }
+    }
+    names
+}
+
+/// Whether a service that lost its last instance at `left_at` may have been redeployed under the similar name. Otherwise it
+/// is simply down, and the similar name belongs to another environment.
+pub(super) fn may_have_moved(snapshot: &Snapshot, similar: &RequestedName, left_at: Timestamp) -> bool {
+    let RequestedName::Service(id) = similar else {
+        return true;
+    };
+    let services = snapshot
+        .in_directory(id.directory())
+        .filter(|service| service.id == *id);
+    let mut providers = services.flat_map(|service| service.providers());
+    providers.all(|provider: &Instance| provider.primary().started_at + DEPLOYMENT_TIME >= left_at)
+}
+
+impl Operations {
+    /// Asks all members for their clients, unless a recent survey can be shared.
+    pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> OperationResult<Arc<ClientSurvey>> {
+        if let Some(survey) = self.surveys.find(caller, Instant::now()) {
+            return Ok(survey);
+        }
+        let permit = wait_for_turn(&self.limits.surveys, caller).await?;
+        if let Some(survey) = self.surveys.find(caller, Instant::now()) {
+            return Ok(survey);
+        }
+        // The permit stays with the work, which goes on if the request is canceled.
+        let build = move |table, snapshot: &Snapshot, _: &Caller| {
+            Ok((ClientSurvey::new(table, snapshot)?, snapshot.clone(), permit))
+        };
+        let (mut survey, snapshot, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
+
+        let requested = survey.mistakes.iter().map(|mistake| &mistake.requested);
+        let departures = self.last_departures(caller, requested).await;
+        for mistake in &survey.mistakes {
+            let left_at = departures.get(&mistake.requested);
+            let is_lost = left_at.is_some_and(|at| !may_have_moved(&snapshot, &mistake.meant.name, *at));
+            if is_lost && mistake.meant.parts != [NamePart::RegisterMode] {
+                survey.lost.insert(mistake.requested.clone());
+            }
+        }
+        let lost = &survey.lost;
+        survey.mistakes.retain(|mistake| !lost.contains(&mistake.requested));
+
+        let survey = Arc::new(survey);
+        self.surveys.insert(caller, &survey, Instant::now());
+        Ok(survey)
+    }
+
+    /// When each of these services last lost a provider, as far as the event log reaches.
+    pub(super) async fn last_departures(
+        &self,
+        caller: &Caller,
+        names: impl Iterator<Item = &RequestedName>,
+    ) -> BTreeMap<RequestedName, Timestamp> {
+        let mut wanted = BTreeMap::new();
+        for name in names {
+            if let RequestedName::Service(id) = name
+                && wanted.len() < MAX_SEARCHED_SERVICES
+            {
+                wanted.insert(id.to_string(), name);
+            }
+        }
+        let mut found = BTreeMap::new();
+        if wanted.is_empty() {
+            return found;
+        }
+        let query = EventQuery {
+            subjects: wanted.values().map(|name| name.name().to_owned()).collect(),
+            events: events::REMOVALS.into(),
+            limit: MAX_SEARCHED_DEPARTURES,
+            ..EventQuery::default()
+        };
+        for entry in self.search_events(caller, query).await {
+            if entry.is_local_provider()
+                && let Some(name) = wanted.remove(&entry.service_id().to_string())
+            {
+                found.insert(name.clone(), entry.at);
+            }
+        }
+        found
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_revision_is_settled_a_minute_after_it_was_seen() {
+        let (clock, start) = (RevisionClock::default(), Instant::now());
+        for (second, expected) in [(0, None), (30, None), (60, Some(0)), (89, Some(0)), (95, Some(30))] {
+            let now = start + Duration::from_secs(second);
+            clock.record(second as i64, now);
+            assert_eq!(clock.settled(now), expected, "{second}");
+        }
+    }
+}

@@ -1,0 +1,282 @@
+//! Records how each change reached the clients of this member.
+//!
+//! Pushes are not instrumented. Instead, the member samples the same subscriber revisions that drains wait for, at growing
+//! intervals and with a small share of one core. A change that does not fit into that budget gets no record.
+//!
+//! Clients that poll are left out: behind a load balancer, no member sees all their requests.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use orana_api::timeline::Delivery;
+use orana_catalog::{Catalog, ClientLabel, ConfigId, ServiceId};
+use orana_member::panic_policy::Mutex;
+use orana_state::{ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
+use serde::{Deserialize, Serialize};
+
+use super::recent_log::RecentLog;
+use super::store::service_id;
+
+const MAX_RECORDS: usize = 5_000;
+/// Of the changes between two rounds.
+const MAX_NEW_CHANGES: usize = 256;
+const MAX_TRACKED_CHANGES: usize = 4_096;
+const MAX_SAMPLES_PER_ROUND: usize = 32;
+/// The pause after a round is this many times as long as the round.
+const PAUSE_FACTOR: u32 = 19;
+const MAX_SAMPLE_INTERVAL: Duration = Duration::from_secs(2);
+/// A ZooKeeper watch or a long poll is absent between a notification and the client's next request.
+const MIN_CONFIG_TRACKING: Duration = Duration::from_millis(500);
+const LATE_AFTER: Duration = Duration::from_secs(2);
+const MAX_TRACKING: Duration = Duration::from_secs(40);
+
+/// The delivery of one change of one service or config at one member.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct DeliveryRecord {
+    pub(super) revision: i64,
+    /// With `path`, the resource that a viewer must be allowed to read.
+    pub(super) namespace: String,
+    pub(super) path: String,
+    /// `None` for a config.
+    pub(super) service_id: Option<String>,
+    pub(super) config: Option<ConfigId>,
+    pub(super) delivery: Delivery,
+}
+
+pub(crate) struct DeliveryLog {
+    log: RecentLog<DeliveryRecord>,
+    new_changes: Mutex<Vec<TrackedChange>>,
+    sampler: Mutex<Sampler>,
+}
+
+#[derive(Default)]
+struct Sampler {
+    changes: Vec<TrackedChange>,
+    resumes_at: Option<Instant>,
+}
+
+#[derive(PartialEq)]
+enum ChangedSubject {
+    Service(ServiceId),
+    Config(ConfigId),
+}
+
+struct TrackedChange {
+    revision: i64,
+    subject: ChangedSubject,
+    started_at: Instant,
+    next_sample_at: Instant,
+    progress: Progress,
+}
+
+/// One subscription at one moment.
+struct Receiver {
+    /// `None` if it has the change.
+    lagging_client: Option<String>,
+}
+
+#[derive(Default)]
+struct Progress {
+    delivery: Delivery,
+    late: BTreeSet<String>,
+}
+
+impl Receiver {
+    /// `None` for a client that keeps no connection.
+    fn new(has_change: bool, label: &ClientLabel, address: std::net::SocketAddr) -> Option<Receiver> {
+        let name = || match &label.application {
+            Some(application) => format!("{application}@{}", address.ip()),
+            None => address.ip().to_string(),
+        };
+        (address.port() != 0).then(|| Receiver {
+            lagging_client: (!has_change).then(name),
+        })
+    }
+}
+
+impl Progress {
+    /// Adds the sample that was taken `age` after the change. Returns whether no further sample is needed.
+    fn add_sample(&mut self, receivers: Vec<Receiver>, age: Duration) -> bool {
+        let delivery = &mut self.delivery;
+        let notified = receivers.iter().filter(|one| one.lagging_client.is_none()).count();
+        if notified > delivery.notified {
+            delivery.notified = notified;
+            delivery.within_ms = age.as_millis() as u64;
+        }
+        delivery.missed = receivers.len() - notified;
+        let lagging = receivers.into_iter().filter_map(|one| one.lagging_client);
+        let late = Vec::from_iter(lagging.filter(|_| age >= LATE_AFTER));
+        delivery.late = delivery.late.max(late.len());
+        let room = Delivery::MAX_LATE_CLIENTS.saturating_sub(self.late.len());
+        self.late.extend(late.into_iter().take(room));
+        age >= MAX_TRACKING || delivery.missed == 0
+    }
+}
+
+impl TrackedChange {
+    fn receivers(&self, catalog: &Catalog) -> Vec<Receiver> {
+        match &self.subject {
+            ChangedSubject::Service(id) => {
+                let found = catalog.own_subscribers(std::slice::from_ref(id.directory()));
+                let subscribers = found
+                    .iter()
+                    .map(|one| &one.subscriber)
+                    .filter(|one| one.subscribes_to(id));
+                subscribers
+                    .filter_map(|one| Receiver::new(one.revision >= self.revision, &one.label, one.address))
+                    .collect()
+            }
+            ChangedSubject::Config(id) => {
+                let listeners = catalog.own_listeners(id).into_iter();
+                listeners
+                    .filter_map(|one| Receiver::new(one.is_current, &one.label, one.address))
+                    .collect()
+            }
+        }
+    }
+
+    /// Returns whether the delivery is over.
+    fn sample(&mut self, catalog: &Catalog) -> bool {
+        let receivers = self.receivers(catalog);
+        let now = Instant::now();
+        let age = now.saturating_duration_since(self.started_at);
+        self.next_sample_at = now + age.min(MAX_SAMPLE_INTERVAL);
+        let may_grow = matches!(self.subject, ChangedSubject::Config(_)) && age < MIN_CONFIG_TRACKING;
+        self.progress.add_sample(receivers, age) && !may_grow
+    }
+
+    /// `None` if nobody had subscribed.
+    fn into_record(self) -> Option<DeliveryRecord> {
+        let Progress { mut delivery, late } = self.progress;
+        delivery.late_clients = Vec::from_iter(late);
+        let (namespace, path, service_id) = match &self.subject {
+            ChangedSubject::Service(id) => {
+                let ServiceDirectory { namespace, path } = id.directory();
+                (namespace.to_string(), path.to_string(), Some(id.to_string()))
+            }
+            ChangedSubject::Config(id) => (id.namespace.to_string(), id.path(), None),
+        };
+        (delivery.notified + delivery.missed > 0).then_some(DeliveryRecord {
+            revision: self.revision,
+            namespace,
+            path,
+            service_id,
+            config: match self.subject {
+                ChangedSubject::Config(id) => Some(id),
+                ChangedSubject::Service(_) => None,
+            },
+            delivery,
+        })
+    }
+}
+
+impl InstanceObserver for DeliveryLog {
+    fn instance_changed(&self, change: &InstanceChange<'_>) {
+        if change.origin != ChangeOrigin::Provisional && orana_state::drain::applies_to(change.directory) {
+            self.track(change.zxid, || {
+                let id = service_id(change.namespace, change.directory, change.variant);
+                Some(ChangedSubject::Service(id))
+            });
+        }
+    }
+
+    fn path_changed(&self, path: &str, revision: Zxid) {
+        self.track(revision, || ConfigId::of_change(path).map(ChangedSubject::Config));
+    }
+}
+
+impl DeliveryLog {
+    pub(crate) fn open(directory: &Path) -> DeliveryLog {
+        DeliveryLog {
+            log: RecentLog::open(directory.join("deliveries.jsonl"), MAX_RECORDS),
+            new_changes: Mutex::default(),
+            sampler: Mutex::default(),
+        }
+    }
+
+    /// Called while the state is locked. Under load, it returns before `subject` allocates anything.
+    fn track(&self, revision: Zxid, subject: impl FnOnce() -> Option<ChangedSubject>) {
+        let mut changes = self.new_changes.lock();
+        let Some(subject) = (changes.len() < MAX_NEW_CHANGES).then(subject).flatten() else {
+            return;
+        };
+        let mut of_command = changes.iter().rev().take_while(|change| change.revision == revision.0);
+        if !of_command.any(|change| change.subject == subject) {
+            let now = Instant::now();
+            changes.push(TrackedChange {
+                revision: revision.0,
+                subject,
+                started_at: now,
+                next_sample_at: now,
+                progress: Progress::default(),
+            });
+        }
+    }
+
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        let sampler = self.sampler.lock();
+        let has_work =
+            !self.new_changes.lock().is_empty() || sampler.changes.iter().any(|one| one.next_sample_at <= now);
+        has_work && sampler.resumes_at.is_none_or(|at| at <= now)
+    }
+
+    /// Samples the changes that are due, and records those whose delivery is over. Blocks.
+    pub(crate) fn sample(&self, catalog: &Catalog) {
+        let started_at = Instant::now();
+        let mut changes = std::mem::take(&mut self.sampler.lock().changes);
+        // While the table is full, the queue stays full, so that further changes cost nothing.
+        if changes.len() + MAX_NEW_CHANGES <= MAX_TRACKED_CHANGES {
+            changes.append(&mut self.new_changes.lock());
+        }
+        changes.sort_by_key(|change| change.next_sample_at);
+        let due = changes.partition_point(|change| change.next_sample_at <= started_at);
+        let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| change.sample(catalog));
+        let records = Vec::from_iter(finished.filter_map(TrackedChange::into_record));
+        *self.sampler.lock() = Sampler {
+            changes,
+            resumes_at: Some(Instant::now() + started_at.elapsed() * PAUSE_FACTOR),
+        };
+        if !records.is_empty()
+            && let Err(error) = self.log.append(&records)
+        {
+            tracing::debug!(%error, "cannot write the deliveries of changes");
+        }
+    }
+
+    pub(crate) fn find(&self, revisions: &BTreeSet<i64>) -> Vec<DeliveryRecord> {
+        self.log.find(|record| revisions.contains(&record.revision))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each sample is its age in milliseconds and the receivers: `+` has the change, and a name lacks it.
+    fn deliver(samples: &[(u64, &str)]) -> (Delivery, Vec<String>) {
+        let mut progress = Progress::default();
+        for (position, (age, receivers)) in samples.iter().enumerate() {
+            let receivers = receivers.split(' ').map(|name| Receiver {
+                lagging_client: (name != "+").then(|| name.to_owned()),
+            });
+            let is_over = progress.add_sample(receivers.collect(), Duration::from_millis(*age));
+            assert_eq!(is_over, position + 1 == samples.len(), "{age}");
+        }
+        (progress.delivery, Vec::from_iter(progress.late))
+    }
+
+    #[test]
+    fn a_slow_client_is_late() {
+        let (delivery, late) = deliver(&[(50, "+ slow other"), (3_000, "+ slow +"), (30_000, "+ + +")]);
+        assert_eq!((delivery.notified, delivery.within_ms, delivery.missed), (3, 30_000, 0));
+        assert_eq!((delivery.late, late), (1, vec!["slow".to_owned()]));
+    }
+
+    #[test]
+    fn a_client_that_never_gets_the_change_does_not_count_for_the_time() {
+        let (delivery, late) = deliver(&[(50, "+ stuck"), (40_000, "+ stuck")]);
+        assert_eq!((delivery.notified, delivery.within_ms, delivery.missed), (1, 50, 1));
+        assert_eq!(late, ["stuck"]);
+    }
+}

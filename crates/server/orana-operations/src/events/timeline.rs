@@ -1,0 +1,251 @@
+//! Joins the events of instances, the audit log and the events of members into one timeline, with deliveries.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::Side;
+use orana_api::events::{EventEntry, EventKind, EventOrigin};
+use orana_api::problems::ProblemSeverity;
+use orana_api::timeline::{Delivery, EventType, GetTimeline, MemberEvent, MemberEventKind, Timeline, TimelineEvent};
+use orana_core::audit::{AuditCategory, AuditEvent};
+use orana_member::wall_time;
+use orana_state::audit::AuditEntry;
+use orana_state::{InstanceEvent, State};
+
+use super::deliveries::DeliveryRecord;
+use super::{EventQuery, describe, is_crash, is_protected};
+use crate::audit::{self, AuditQuery, configs_of};
+use crate::limits::wait_for_turn;
+use crate::members::MemberQuery;
+use crate::search_words::SearchWords;
+use crate::{OperationResult, Operations};
+
+const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
+const TROUBLE_EVENTS: [InstanceEvent; 6] = [
+    InstanceEvent::Closed,
+    InstanceEvent::Expired,
+    InstanceEvent::SelfPreservation,
+    InstanceEvent::MissedHeartbeats,
+    InstanceEvent::Disconnected,
+    InstanceEvent::Hidden,
+];
+
+/// `None` for what changes nothing that clients see, such as a login or an export.
+pub(crate) fn type_of_change(entry: &AuditEntry) -> Option<EventType> {
+    let event = &entry.note.event;
+    let is_read = matches!(
+        event,
+        AuditEvent::ConfigsExported { .. } | AuditEvent::MethodCalled { .. }
+    );
+    if is_read || !matches!(event.category(), AuditCategory::Change | AuditCategory::Mapping) {
+        return None;
+    }
+    let first_config = configs_of(entry).next();
+    Some(match event {
+        _ if event.drain().is_some() => EventType::Drain,
+        AuditEvent::RoutingChanged { .. } => EventType::Rule,
+        _ if first_config.as_ref().is_some_and(|id| id.is_rule()) => EventType::Rule,
+        _ if first_config.is_some() => EventType::Config,
+        AuditEvent::CanaryStarted(_)
+        | AuditEvent::CanaryStopped(_)
+        | AuditEvent::RolloutChanged { .. }
+        | AuditEvent::RolloutPolicyChanged { .. } => EventType::Config,
+        AuditEvent::GateChanged { .. }
+        | AuditEvent::ServiceUpdated(_)
+        | AuditEvent::ServiceRemoved(_)
+        | AuditEvent::ServiceRetired(_) => EventType::Instance,
+        _ if event.address().is_some() => EventType::Instance,
+        _ => EventType::Cluster,
+    })
+}
+
+fn of_instance(entry: EventEntry) -> TimelineEvent {
+    let severity = match entry.event {
+        // A consumer that crashes harms nobody else.
+        _ if entry.side == Side::Consumer || entry.origin == EventOrigin::OtherSite => ProblemSeverity::Info,
+        _ if is_crash(&entry) => ProblemSeverity::Critical,
+        EventKind::SelfPreservation | EventKind::MissedHeartbeats | EventKind::Disconnected => ProblemSeverity::Warning,
+        _ => ProblemSeverity::Info,
+    };
+    let origin = match entry.origin {
+        EventOrigin::Cluster => "",
+        EventOrigin::Provisional => " (provisional)",
+        EventOrigin::OtherSite => " (other site)",
+    };
+    let EventEntry {
+        event,
+        side,
+        address,
+        service_id,
+        ..
+    } = &entry;
+    TimelineEvent {
+        at: entry.at,
+        event_type: match event {
+            EventKind::Drained | EventKind::Restored => EventType::Drain,
+            _ => EventType::Instance,
+        },
+        severity,
+        summary: format!("{event}{origin}: {side} {address} of {service_id}"),
+        instance: Some(entry),
+        change: None,
+        member: None,
+        delivery: None,
+    }
+}
+
+fn of_change(state: &State, entry: &AuditEntry, caller: &Caller) -> Option<TimelineEvent> {
+    let change = audit::describe_row(state, entry, caller);
+    Some(TimelineEvent {
+        at: entry.at,
+        event_type: type_of_change(entry)?,
+        severity: ProblemSeverity::Info,
+        summary: format!("{}: {}", change.action, change.subject),
+        instance: None,
+        change: Some(change),
+        member: None,
+        delivery: None,
+    })
+}
+
+fn of_member(event: MemberEvent) -> TimelineEvent {
+    let (severity, what) = match event.event {
+        MemberEventKind::Started => (ProblemSeverity::Info, "started"),
+        MemberEventKind::StartedAfterCrash => (ProblemSeverity::Warning, "started after an unclean shutdown"),
+        MemberEventKind::Stopped => (ProblemSeverity::Info, "shut down"),
+        MemberEventKind::Elected => (ProblemSeverity::Info, "was elected leader"),
+        MemberEventKind::QuorumLost => (ProblemSeverity::Warning, "lost quorum"),
+        MemberEventKind::QuorumRestored => (ProblemSeverity::Info, "has quorum again"),
+    };
+    TimelineEvent {
+        at: event.at,
+        event_type: EventType::Cluster,
+        severity,
+        summary: format!("member {} {what}", event.member),
+        instance: None,
+        change: None,
+        member: Some(event),
+        delivery: None,
+    }
+}
+
+fn revision_of(event: &TimelineEvent) -> Option<i64> {
+    let of_instance = event.instance.as_ref().filter(|entry| entry.side == Side::Provider);
+    let of_change = event.change.as_ref().map(|change| change.revision);
+    of_instance.map(|entry| entry.revision).or(of_change)
+}
+
+/// One command can change many services. The event of an instance gets the delivery of its own service, and a change the
+/// sum of all.
+fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
+    let mut by_revision: BTreeMap<i64, Vec<&DeliveryRecord>> = BTreeMap::new();
+    for record in records {
+        by_revision.entry(record.revision).or_default().push(record);
+    }
+    for event in events {
+        let of_command = revision_of(event).and_then(|revision| by_revision.get(&revision));
+        let service_id = event.instance.as_ref().map(|entry| &entry.service_id);
+        for record in of_command.into_iter().flatten() {
+            if service_id.is_none() || service_id == record.service_id.as_ref() {
+                event
+                    .delivery
+                    .get_or_insert_with(Delivery::default)
+                    .add(&record.delivery);
+            }
+        }
+    }
+}
+
+impl Operations {
+    /// Lists the newest events of all types.
+    pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> OperationResult<Timeline> {
+        let pages = self.pages(&request);
+        let limit = pages.size()?;
+        let now = wall_time();
+        let from = request.from.map(|time| time.resolve(now));
+        let to = request.to.map(|time| time.resolve(now));
+        let text = request.q.unwrap_or_default();
+        let (wanted_type, only_problems) = (request.event_type, request.problems);
+        let has_type = move |event_type| wanted_type.is_none_or(|wanted| wanted == event_type);
+        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+
+        let mut events = Vec::new();
+        if has_type(EventType::Instance) || has_type(EventType::Drain) {
+            let query = EventQuery {
+                words: text.clone(),
+                namespace: request.namespace.clone(),
+                events: match wanted_type {
+                    Some(EventType::Drain) => DRAIN_EVENTS.into(),
+                    _ if only_problems => TROUBLE_EVENTS.into(),
+                    _ => Vec::new(),
+                },
+                from,
+                to,
+                limit,
+                ..EventQuery::default()
+            };
+            let entries = self.search_events(caller, query).await;
+            events.extend(entries.iter().map(describe).map(of_instance));
+        }
+        if has_type(EventType::Cluster) {
+            let words = SearchWords::new(Some(&text));
+            let of_members = self.member_events().await.into_iter().map(of_member);
+            events.extend(of_members.filter(|event| {
+                from <= Some(event.at) && to.is_none_or(|to| event.at <= to) && words.occur_in(&event.summary)
+            }));
+        }
+        let changes = AuditQuery {
+            words: text,
+            skips_lines: true,
+            namespace: request.namespace,
+            hides_routine: true,
+            from,
+            to,
+            before: None,
+            limit: if only_problems { 0 } else { limit },
+        };
+        let viewer = caller.clone();
+        let changes = self.blocking(move |operations| {
+            let _permit = permit;
+            let state = operations.member.clone_state();
+            let entries = changes.search(&state, &viewer, |entry| type_of_change(entry).is_some_and(has_type));
+            Ok(Vec::from_iter(
+                entries.iter().filter_map(|entry| of_change(&state, entry, &viewer)),
+            ))
+        });
+        events.extend(changes.await?);
+        events
+            .retain(|event| has_type(event.event_type) && !(only_problems && event.severity == ProblemSeverity::Info));
+        events.sort_by_key(|event| Reverse(event.at));
+        events.truncate(limit);
+
+        let revisions = BTreeSet::from_iter(events.iter().filter_map(revision_of));
+        let mut records: Vec<DeliveryRecord> = self.ask_members(&MemberQuery::Deliveries(revisions)).await;
+        let state = self.member.clone_state();
+        let is_hidden = |record: &DeliveryRecord| match &record.config {
+            Some(id) => id.is_protected(&state),
+            None => is_protected(&state, &record.namespace, &record.path),
+        };
+        // A guest may not see clients.
+        records.retain(|record| {
+            !caller.is_guest()
+                && caller.sees(&record.namespace, &record.path)
+                && (caller.overrides_acls() || !is_hidden(record))
+        });
+        add_deliveries(&mut events, &records);
+        let selected = pages.of(&events)?;
+        Ok(Timeline {
+            page: selected.page,
+            events: selected.rows,
+        })
+    }
+
+    /// The events of all members that respond, the newest one first.
+    pub(crate) async fn member_events(&self) -> Vec<MemberEvent> {
+        let mut events: Vec<MemberEvent> = self.ask_members(&MemberQuery::MemberEvents).await;
+        events.sort_by(|one, other| (other.at, &other.member).cmp(&(one.at, &one.member)));
+        events
+    }
+}

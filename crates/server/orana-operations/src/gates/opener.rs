@@ -1,0 +1,261 @@
+//! The leader's loop that probes held instances and releases them. It probes only until the first success, because a
+//! lasting probe would remove every instance when a shared dependency fails.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
+use orana_catalog::{HttpProbe, Instance, ProbeOutcome, Service, Snapshot};
+use orana_core::{NamespaceId, Timestamp};
+use orana_member::simulation::{Bug, has_bug};
+use orana_member::wall_time;
+use orana_state::ServiceDirectory;
+use orana_state::gate::{GatePolicy, Hold, HoldReason};
+use orana_state::setting::InstanceKey;
+use tokio::time::MissedTickBehavior;
+
+use crate::Operations;
+use crate::health_endpoint::{EndpointOverrides, health_probe};
+
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+/// Spring Boot's health group, below its health endpoint.
+const READINESS_GROUP: &str = "/readiness";
+/// Further instances wait for a later round, and are released after their maximum wait in any case.
+const MAX_PROBES_PER_NAMESPACE: usize = 1_000;
+const MAX_WRITES_PER_ROUND: usize = 1_000;
+
+/// An instance on hold in a snapshot.
+pub(super) struct Held<'s> {
+    pub(super) service: &'s Service,
+    pub(super) instance: &'s Instance,
+    pub(super) hold: &'s Hold,
+}
+
+/// A hold, with what is needed to replace it.
+struct StoredHold {
+    directory: ServiceDirectory,
+    instance: InstanceKey,
+    hold: Hold,
+}
+
+/// What the gate does with an instance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Release,
+    Keep(HoldReason),
+}
+
+/// All interfaces of a Dubbo process share one probe.
+type ProbeKey = (NamespaceId, HttpProbe);
+
+/// The work of one round.
+#[derive(Default)]
+struct Round {
+    decided: Vec<(StoredHold, Verdict)>,
+    probes: BTreeMap<ProbeKey, Vec<StoredHold>>,
+}
+
+pub(super) fn held_in(snapshot: &Snapshot) -> Vec<Held<'_>> {
+    let directories = BTreeSet::from_iter(snapshot.state().holds().into_iter().map(|(directory, ..)| directory));
+    let mut held = Vec::new();
+    for service in snapshot
+        .services()
+        .filter(|service| directories.contains(service.id.directory()))
+    {
+        for instance in service.instances.iter() {
+            let hold = instance.setting.as_ref().and_then(|setting| setting.hold.as_ref());
+            held.extend(hold.map(|hold| Held {
+                service,
+                instance,
+                hold,
+            }));
+        }
+    }
+    held
+}
+
+/// Whether the hold has ended without a probe. `policy` is `None` if the gate was deleted or disabled.
+fn has_ended(hold: &Hold, policy: Option<&GatePolicy>, now: Timestamp) -> bool {
+    policy.is_none_or(|policy| {
+        let limit = match hold.reason {
+            HoldReason::Delay => policy.delay,
+            HoldReason::FirstProbe | HoldReason::NotReady => policy.max_wait,
+        };
+        now - hold.since >= limit
+    })
+}
+
+fn judge_probe(previous: HoldReason, outcome: ProbeOutcome) -> Verdict {
+    Verdict::Keep(match outcome {
+        ProbeOutcome::Status(200..300) => return Verdict::Release,
+        ProbeOutcome::Status(_) if has_bug(Bug::EagerGate) => return Verdict::Release,
+        // A separate management port opens later than the registration.
+        ProbeOutcome::Status(500..) | ProbeOutcome::TimedOut | ProbeOutcome::Refused => HoldReason::NotReady,
+        // One lost packet must not release an instance that has said it is not ready.
+        ProbeOutcome::Unreachable | ProbeOutcome::NotHttp if previous == HoldReason::NotReady => previous,
+        // 404, 401 and 403 say nothing about readiness.
+        _ => HoldReason::Delay,
+    })
+}
+
+fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
+    let mut round = Round::default();
+    for Held {
+        service,
+        instance,
+        hold,
+    } in held_in(snapshot)
+    {
+        let stored = StoredHold {
+            directory: service.id.directory().clone(),
+            instance: instance.key(),
+            hold: hold.clone(),
+        };
+        let policy = hold.policy(snapshot.state());
+        if has_ended(hold, policy.as_ref(), now) {
+            round.decided.push((stored, Verdict::Release));
+            continue;
+        }
+        let probe = policy.and_then(|policy| policy.probe).and_then(|probe| {
+            let overrides = EndpointOverrides {
+                port: probe.port,
+                path: probe.path.as_deref(),
+            };
+            health_probe(instance, overrides, READINESS_GROUP)
+        });
+        match probe {
+            Some(probe) => round
+                .probes
+                .entry((service.id.namespace.clone(), probe))
+                .or_default()
+                .push(stored),
+            None if hold.reason == HoldReason::Delay => {}
+            None => round.decided.push((stored, Verdict::Keep(HoldReason::Delay))),
+        }
+    }
+    round.decided.truncate(MAX_WRITES_PER_ROUND);
+    round
+}
+
+impl Operations {
+    /// Runs until it is dropped.
+    pub(crate) async fn open_gates(self: &Arc<Self>) {
+        let mut probes = FuturesUnordered::new();
+        let mut running: BTreeMap<NamespaceId, BTreeSet<HttpProbe>> = BTreeMap::new();
+        let mut timer = tokio::time::interval(PROBE_INTERVAL);
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = timer.tick() => {
+                    running.retain(|_, targets| !targets.is_empty());
+                    let round = self.next_gate_round().await;
+                    join_all(round.decided.iter().map(|(stored, verdict)| self.apply_verdict(stored, *verdict))).await;
+                    for ((namespace, target), holds) in round.probes {
+                        let of_namespace = running.entry(namespace.clone()).or_default();
+                        if of_namespace.len() < MAX_PROBES_PER_NAMESPACE && of_namespace.insert(target.clone()) {
+                            probes.push(self.probe_held((namespace, target), holds));
+                        }
+                    }
+                }
+                Some((namespace, target)) = probes.next() => {
+                    running.entry(namespace).or_default().remove(&target);
+                }
+            }
+        }
+    }
+
+    async fn next_gate_round(self: &Arc<Self>) -> Round {
+        let is_in_charge = self.member.is_leader() && self.member.has_quorum();
+        if !is_in_charge || !self.member.read(|state| state.has_gates()) {
+            return Round::default();
+        }
+        let planned = self.blocking(|operations| {
+            if operations.member.clone_state().holds().is_empty() {
+                return Ok(Round::default());
+            }
+            Ok(plan_round(
+                &operations.catalog.unrestricted_view_blocking(),
+                wall_time(),
+            ))
+        });
+        // It fails only when the server stops.
+        planned.await.unwrap_or_default()
+    }
+
+    async fn probe_held(&self, key: ProbeKey, holds: Vec<StoredHold>) -> ProbeKey {
+        let (namespace, target) = &key;
+        let outcome = self.catalog.probe(namespace, target).await;
+        let verdicts = holds
+            .iter()
+            .map(|stored| self.apply_verdict(stored, judge_probe(stored.hold.reason, outcome)));
+        join_all(verdicts).await;
+        key
+    }
+
+    async fn apply_verdict(&self, stored: &StoredHold, verdict: Verdict) {
+        let next = match verdict {
+            Verdict::Keep(reason) if reason == stored.hold.reason => return,
+            Verdict::Keep(reason) => Some(Hold {
+                reason,
+                ..stored.hold.clone()
+            }),
+            Verdict::Release => None,
+        };
+        let replaced = self
+            .catalog
+            .replace_hold(&stored.directory, &stored.instance, &stored.hold, next);
+        if let Err(error) = replaced.await {
+            tracing::debug!(instance = %stored.instance, %error, "cannot update a readiness gate; retrying");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use HoldReason::{Delay, FirstProbe, NotReady};
+    use Verdict::{Keep, Release};
+
+    use super::*;
+
+    #[test]
+    fn only_a_clear_answer_decides_about_readiness() {
+        for (previous, outcome, expected) in [
+            (FirstProbe, ProbeOutcome::Status(200), Release),
+            (Delay, ProbeOutcome::Status(204), Release),
+            (FirstProbe, ProbeOutcome::Status(503), Keep(NotReady)),
+            (FirstProbe, ProbeOutcome::Refused, Keep(NotReady)),
+            (FirstProbe, ProbeOutcome::Status(404), Keep(Delay)),
+            (NotReady, ProbeOutcome::Status(401), Keep(Delay)),
+            (FirstProbe, ProbeOutcome::NotAllowed, Keep(Delay)),
+            (FirstProbe, ProbeOutcome::Unreachable, Keep(Delay)),
+            (NotReady, ProbeOutcome::Unreachable, Keep(NotReady)),
+        ] {
+            assert_eq!(judge_probe(previous, outcome), expected, "{previous:?} {outcome:?}");
+        }
+    }
+
+    #[test]
+    fn every_hold_ends() {
+        let policy = super::super::to_policy(Default::default()).unwrap();
+        for (reason, seconds, expected) in [
+            (Delay, 29, false),
+            (Delay, 30, true),
+            (NotReady, 299, false),
+            (NotReady, 300, true),
+            (FirstProbe, 300, true),
+        ] {
+            let hold = Hold {
+                since: Timestamp::UNIX_EPOCH,
+                policy: Default::default(),
+                peer_group: String::new(),
+                reason,
+            };
+            let now = hold.since + Duration::from_secs(seconds);
+            assert_eq!(has_ended(&hold, Some(&policy), now), expected, "{reason:?} {seconds}");
+            assert!(has_ended(&hold, None, now));
+        }
+    }
+}

@@ -1,0 +1,335 @@
+//! Compares the keys of two versions of a config, to catch mistakes that are valid syntax: `5O` for `50`, a lost key, or a
+//! block at the wrong indentation. Keys are flattened as in Spring Boot. No warning contains a value.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use orana_api::{Message, message};
+use saphyr_parser::{Event, Parser};
+
+use super::syntax::MAX_CHECKED_BYTES;
+use crate::shorten;
+
+/// Of each kind.
+const MAX_WARNINGS: usize = 10;
+/// Each flattened key repeats those above it, so deep nesting would need quadratic memory.
+const MAX_KEY_BYTES: usize = 512;
+const MAX_KEYS: usize = 20_000;
+/// The suffixes of Spring's `Duration` and `DataSize`.
+const UNITS: [&str; 13] = ["", "ns", "us", "ms", "s", "m", "h", "d", "B", "KB", "MB", "GB", "TB"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ValueType {
+    Number,
+    Boolean,
+    Text,
+    Empty,
+    /// Such as `${POOL_SIZE}`, which can stand for anything.
+    Placeholder,
+    /// Its items have no stable names, so they are not compared.
+    List,
+    Mapping,
+}
+
+type Keys = BTreeMap<String, ValueType>;
+
+/// How the keys of a new version differ.
+#[derive(Debug, Default)]
+pub(super) struct KeyChanges {
+    pub(super) warnings: Vec<Message>,
+    /// The keys with a value that only the new version has.
+    pub(super) added: Vec<String>,
+}
+
+/// A YAML mapping that has not ended yet.
+struct OpenMapping {
+    path: String,
+    /// `None` while the next event is a key.
+    key: Option<String>,
+}
+
+impl ValueType {
+    /// Spring converts text to the type of its target, so quotes make no difference.
+    fn of_scalar(text: &str) -> ValueType {
+        let is_number = |unit: &&str| {
+            let digits = text.strip_suffix(unit).unwrap_or_default().replace('_', "");
+            digits.parse::<f64>().is_ok_and(f64::is_finite)
+        };
+        match &*text.to_ascii_lowercase() {
+            "" | "~" | "null" => ValueType::Empty,
+            "true" | "false" | "on" | "off" | "yes" | "no" => ValueType::Boolean,
+            _ if text.contains("${") => ValueType::Placeholder,
+            _ if UNITS.iter().any(is_number) => ValueType::Number,
+            _ => ValueType::Text,
+        }
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            ValueType::Number => "number",
+            ValueType::Boolean => "boolean",
+            ValueType::Text | ValueType::Placeholder => "text",
+            ValueType::Empty => "empty",
+            ValueType::List => "list",
+            ValueType::Mapping => "mapping",
+        }
+    }
+
+    /// Whether whatever read a value of this type can probably read `next` too.
+    fn accepts(self, next: ValueType) -> bool {
+        match (self, next) {
+            (ValueType::Empty | ValueType::Placeholder, _) | (_, ValueType::Placeholder) => true,
+            (ValueType::Text, _) => !matches!(next, ValueType::List | ValueType::Mapping),
+            // The keys that it had are reported as removed or moved.
+            (ValueType::Mapping, ValueType::Empty) => true,
+            _ => self == next,
+        }
+    }
+}
+
+fn join(path: &str, key: &str) -> String {
+    if path.is_empty() {
+        key.to_owned()
+    } else {
+        format!("{path}.{key}")
+    }
+}
+
+/// Later documents override earlier ones.
+fn flatten_yaml(text: &str) -> Option<Keys> {
+    let mut keys = Keys::new();
+    let mut open: Vec<OpenMapping> = Vec::new();
+    let mut list_depth = 0;
+    for event in Parser::new_from_str(text) {
+        let (event, _) = event.ok()?;
+        let value = match &event {
+            Event::SequenceStart(..) | Event::MappingStart(..) if list_depth > 0 => {
+                list_depth += 1;
+                continue;
+            }
+            Event::SequenceEnd | Event::MappingEnd if list_depth > 0 => {
+                list_depth -= 1;
+                continue;
+            }
+            _ if list_depth > 0 => continue,
+            Event::MappingEnd => {
+                open.pop();
+                continue;
+            }
+            Event::Scalar(scalar, ..) => ValueType::of_scalar(scalar),
+            Event::Alias(_) => ValueType::Placeholder,
+            Event::SequenceStart(..) => ValueType::List,
+            Event::MappingStart(..) => ValueType::Mapping,
+            _ => continue,
+        };
+        let mut path = String::new();
+        if let Some(mapping) = open.last_mut() {
+            let Some(key) = mapping.key.take() else {
+                let Event::Scalar(key, ..) = event else { return None };
+                mapping.key = Some(key.into_owned());
+                continue;
+            };
+            path = join(&mapping.path, &key);
+            insert(&mut keys, &path, value)?;
+        }
+        match value {
+            ValueType::List => list_depth = 1,
+            ValueType::Mapping => open.push(OpenMapping { path, key: None }),
+            _ => {}
+        }
+    }
+    Some(keys)
+}
+
+/// `None` if the config is too large to compare.
+fn insert(keys: &mut Keys, path: &str, value: ValueType) -> Option<()> {
+    keys.insert(path.to_owned(), value);
+    (path.len() <= MAX_KEY_BYTES && keys.len() <= MAX_KEYS).then_some(())
+}
+
+fn flatten_tree(keys: &mut Keys, path: &str, value: &serde_json::Value) -> Option<()> {
+    use serde_json::Value;
+
+    for (key, value) in value.as_object().into_iter().flatten() {
+        let path = join(path, key);
+        let value_type = match value {
+            Value::Null => ValueType::Empty,
+            Value::Bool(_) => ValueType::Boolean,
+            Value::Number(_) => ValueType::Number,
+            Value::String(text) => ValueType::of_scalar(text),
+            Value::Array(_) => ValueType::List,
+            Value::Object(_) => ValueType::Mapping,
+        };
+        insert(keys, &path, value_type)?;
+        flatten_tree(keys, &path, value)?;
+    }
+    Some(())
+}
+
+fn flatten_properties(text: &str) -> Option<Keys> {
+    let mut keys = Keys::new();
+    let mut is_continued = false;
+    for line in text.lines().map(str::trim) {
+        let is_entry = !is_continued && !line.is_empty() && !line.starts_with(['#', '!']);
+        is_continued = (is_entry || is_continued) && line.ends_with('\\');
+        if is_entry {
+            let (key, rest) = line.split_at(line.find(['=', ':', ' ', '\t']).unwrap_or(line.len()));
+            let rest = rest.trim_start();
+            let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start();
+            insert(&mut keys, key, ValueType::of_scalar(value))?;
+        }
+    }
+    Some(keys)
+}
+
+/// `None` if the syntax has no keys, or the content is invalid or too large.
+fn flatten(syntax: &str, text: &str) -> Option<Keys> {
+    let text = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.len() <= MAX_CHECKED_BYTES)?;
+    let tree = match syntax {
+        _ if text.is_empty() => return Some(Keys::new()),
+        "yaml" => return flatten_yaml(text),
+        "properties" => return flatten_properties(text),
+        "json" => serde_json::from_str(&super::syntax::blank_json_comments(text)).ok()?,
+        "toml" => serde_json::to_value(text.parse::<toml::Table>().ok()?).ok()?,
+        _ => return None,
+    };
+    let mut keys = Keys::new();
+    flatten_tree(&mut keys, "", &tree)?;
+    Some(keys)
+}
+
+/// The keys with a value that `other` lacks.
+fn only_in<'k>(keys: &'k Keys, other: &Keys) -> Vec<&'k str> {
+    let own = keys
+        .iter()
+        .filter(|(key, value)| **value != ValueType::Mapping && !other.contains_key(*key));
+    own.map(|(key, _)| key.as_str()).collect()
+}
+
+/// The two names of the block that has moved, if `from` and `to` differ only by indentation. That keeps the end of a key,
+/// and makes one parent an ancestor of the other.
+fn moved_block(from: &str, to: &str) -> Option<(String, String)> {
+    let [mut from, mut to] = [from, to].map(|key| Vec::from_iter(key.split('.')));
+    let mut block = None;
+    while !from.is_empty() && from.last() == to.last() {
+        block = from.pop();
+        to.pop();
+    }
+    let block = block.filter(|_| from.starts_with(&to) || to.starts_with(&from))?;
+    Some((join(&from.join("."), block), join(&to.join("."), block)))
+}
+
+/// Finds nothing unless both versions can be parsed. The syntax check reports that.
+pub(super) fn compare_keys(syntax: &str, before: &str, after: &str) -> KeyChanges {
+    let (Some(before), Some(after)) = (flatten(syntax, before), flatten(syntax, after)) else {
+        return KeyChanges::default();
+    };
+    let retyped = before.iter().filter_map(|(key, old)| {
+        let new = after.get(key).filter(|new| !old.accepts(**new))?;
+        Some(message!(
+            KeyTypeChanged,
+            "`{key}` changes its type from {from} to {to}",
+            key = shorten(key),
+            from = old.name(),
+            to = new.name()
+        ))
+    });
+    let mut warnings = Vec::from_iter(retyped.take(MAX_WARNINGS));
+
+    let added = only_in(&after, &before);
+    let last_name = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
+    let mut added_by_name: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for key in added.iter().filter(|_| syntax == "yaml") {
+        added_by_name.entry(last_name(key)).or_default().push(key);
+    }
+    let mut moves = BTreeSet::new();
+    let mut removed = Vec::new();
+    for key in only_in(&before, &after) {
+        let candidates = added_by_name.get(&last_name(key)).into_iter().flatten();
+        match candidates.take(MAX_WARNINGS).find_map(|to| moved_block(key, to)) {
+            Some(moved) => _ = moves.insert(moved),
+            None => removed.push(key),
+        }
+    }
+    warnings.extend(moves.iter().take(MAX_WARNINGS).map(|(from, to)| {
+        message!(
+            KeysMoved,
+            "`{from}` has moved to `{to}`; check its indentation",
+            from = shorten(from),
+            to = shorten(to)
+        )
+    }));
+    if !removed.is_empty() {
+        let listed = Vec::from_iter(removed.iter().take(MAX_WARNINGS).map(shorten)).join(", ");
+        let more = if removed.len() > MAX_WARNINGS { ", …" } else { "" };
+        warnings.push(message!(
+            KeyRemoved,
+            "this removes `{keys}`; a running Spring application may keep the old value until it restarts",
+            keys = listed.clone() + more
+        ));
+    }
+    KeyChanges {
+        warnings,
+        added: added.iter().map(shorten).collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The code and the arguments of each warning, with the arguments in alphabetical order of their names.
+    fn warnings(syntax: &str, before: &str, after: &str) -> String {
+        let describe = |warning: &Message| {
+            let arguments = Vec::from_iter(warning.arguments.values().map(String::as_str));
+            format!("{} {}", warning.code, arguments.join(" "))
+        };
+        Vec::from_iter(compare_keys(syntax, before, after).warnings.iter().map(describe)).join("; ")
+    }
+
+    #[test]
+    fn mistakes_that_are_valid_syntax_get_a_warning() {
+        let retyped = "key-type-changed number pool.size text";
+        for (syntax, before, after, expected) in [
+            ("yaml", "pool:\n  size: 50", "pool:\n  size: 5O", retyped),
+            ("properties", "pool.size=50", "pool.size : 5O", retyped),
+            ("json", r#"{"pool":{"size":50}}"#, r#"{"pool":{"size":"5O"}}"#, retyped),
+            ("toml", "[pool]\nsize=50", "[pool]\nsize='5O'", retyped),
+            ("yaml", "a: true", "a: ture", "key-type-changed boolean a text"),
+            ("yaml", "a: 5s", "a:", "key-type-changed number a empty"),
+            ("yaml", "a: [1]", "a: 1", "key-type-changed list a number"),
+            ("yaml", "a: 1\nb:\n  c: 2\n  d: 3", "a: 1", "key-removed b.c, b.d"),
+            (
+                "yaml",
+                "a:\n  b:\n    c: 1\n    d: 2",
+                "a:\nb:\n  c: 1\n  d: 2",
+                "keys-moved a.b b",
+            ),
+            ("yaml", "a:\n  x: 1\nb: 2", "a:\n  x: 1\n  b: 2", "keys-moved b a.b"),
+            ("yaml", "a:\n  url: x", "b:\n  url: x", "key-removed a.url"),
+        ] {
+            assert_eq!(warnings(syntax, before, after), expected, "{after}");
+        }
+    }
+
+    #[test]
+    fn ordinary_changes_get_none() {
+        for (syntax, before, after) in [
+            ("yaml", "a: 1", "a: '2.5'\nb: 3"),
+            ("yaml", "a: 5000", "a: 5s"),
+            ("yaml", "a: 1", "a: ${A}"),
+            ("yaml", "a: x", "a: 1"),
+            ("yaml", "a:\n  b: 1", "a.b: 1"),
+            ("yaml", "a:\n- b: 1\n- c: [2]\nd: 1", "a:\n- b: x\nd: 2"),
+            ("yaml", "a: 1", "a: [1"),
+            ("properties", "a=x,\\\n  y\n# b=1", "a=x"),
+            ("text", "a: 1", "a: x"),
+        ] {
+            assert_eq!(warnings(syntax, before, after), "", "{after}");
+        }
+    }
+
+    #[test]
+    fn added_keys_are_listed() {
+        assert_eq!(compare_keys("yaml", "a: 1", "a: 2\nb:\n  c: 1").added, ["b.c"]);
+    }
+}

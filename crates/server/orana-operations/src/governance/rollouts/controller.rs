@@ -1,0 +1,139 @@
+//! The leader's loop that drives all rollouts. Each has at most one round in flight, so slow instances delay only their own.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use orana_api::rollouts::Rollout;
+use orana_api::{ProblemCode, message};
+use orana_catalog::{Author, ConfigId};
+use orana_core::Timestamp;
+use orana_member::wall_time;
+use orana_state::{Command, CommandAction, Zxid};
+use tokio::time::MissedTickBehavior;
+
+use super::decision::decide;
+use super::record::{OpenRollout, deletion, stored_rollouts};
+use super::transition::Transition;
+use crate::{OperationResult, Operations};
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// Checks continue this long after the canaries lost the new content, to show whether they recover.
+const RECOVERY_WATCH: Duration = Duration::from_mins(1);
+const RETENTION: Duration = Duration::from_hours(7 * 24);
+/// Each round holds a snapshot and the config's content.
+const MAX_ROUNDS: usize = 256;
+
+fn needs_checks(rollout: &Rollout, now: Timestamp) -> bool {
+    rollout.state.is_active() || (rollout.state.is_taken_back() && now - rollout.since < RECOVERY_WATCH)
+}
+
+impl Operations {
+    /// Runs until it is dropped.
+    pub(crate) async fn drive_rollouts(self: &Arc<Self>) {
+        let mut rounds = FuturesUnordered::new();
+        let mut running = BTreeSet::new();
+        // The revisions of the records that need no more rounds, so that each is decoded only once.
+        let mut settled = BTreeSet::new();
+        let mut timer = tokio::time::interval(CHECK_INTERVAL);
+        timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                _ = timer.tick() => {
+                    let mut due = self.unsettled_rollouts(&mut settled);
+                    due.retain(|(id, _)| !running.contains(id));
+                    // With more rollouts than rounds, each gets its turn.
+                    let offset = self.revision().unsigned_abs() as usize % due.len().max(1);
+                    due.rotate_left(offset);
+                    for (id, changed) in due.into_iter().take(MAX_ROUNDS - running.len()) {
+                        running.insert(id.clone());
+                        rounds.push(async move { (Box::pin(self.run_round(&id)).await, id, changed) });
+                    }
+                }
+                Some((result, id, changed)) = rounds.next() => {
+                    running.remove(&id);
+                    match result {
+                        Ok(true) => {}
+                        Ok(false) => _ = settled.insert(changed),
+                        Err(error) => tracing::debug!(config = %id, %error, "cannot update a rollout; retrying"),
+                    }
+                }
+            }
+        }
+    }
+
+    /// Empty unless this member leads. Also deletes the rollouts that ended long ago.
+    fn unsettled_rollouts(&self, settled: &mut BTreeSet<Zxid>) -> Vec<(ConfigId, Zxid)> {
+        if !self.member.is_leader() || !self.member.has_quorum() {
+            return Vec::new();
+        }
+        let now = self.member.expiry_time();
+        let state = self.member.clone_state();
+        let known = std::mem::take(settled);
+        let mut unsettled = Vec::new();
+        for (id, record) in stored_rollouts(&state, None) {
+            if !known.contains(&record.changed) {
+                unsettled.push((id, record.changed));
+            } else if now - record.changed_at > RETENTION {
+                let deletion = CommandAction::WriteRecord(deletion(&id, record.changed));
+                self.member.submit_and_forget(Command::of_server(deletion));
+            } else {
+                settled.insert(record.changed);
+            }
+        }
+        unsettled
+    }
+
+    /// Returns whether the rollout needs further rounds.
+    async fn run_round(self: &Arc<Self>, id: &ConfigId) -> OperationResult<bool> {
+        let snapshot = self.catalog.unrestricted_view().await?;
+        let read = || OpenRollout::read(snapshot.state(), id);
+        let Some(mut open) = read()?.filter(|open| needs_checks(&open.record.rollout, wall_time())) else {
+            return Ok(false);
+        };
+        let stored = open.record.clone();
+        let listeners = self.stageable_listeners(&open.config).await;
+        let transition = if open.is_overtaken() {
+            Some(Transition::Supersede)
+        } else {
+            let audience = open.config.staged().map(|(_, audience)| audience);
+            self.run_checks(&snapshot, &mut open.record, audience, &listeners).await;
+            decide(&open.record.rollout, wall_time())
+        };
+        let Some(transition) = transition else {
+            if open.record != stored {
+                // A rejection means that an operator has just acted. The next round starts from there.
+                let write = CommandAction::WriteRecord(open.write());
+                self.member.propose(Command::of_server(write)).await?;
+            }
+            return Ok(true);
+        };
+
+        // Stopping must work even if the author has run out of space.
+        let is_growth = matches!(transition, Transition::Advance | Transition::Complete);
+        let author = if is_growth {
+            Author::ServerFor(&stored.account)
+        } else {
+            Author::Server
+        };
+        let applied = self.apply_transition(&snapshot, author, open, transition, &listeners, None);
+        match (applied.await, read()?) {
+            (Ok(_), _) => Ok(true),
+            (Err(error), Some(open)) if is_growth && is_permanent(error.code()) => {
+                let cause = message!(RolloutBlocked, "the next step was rejected: {reason}", reason = error);
+                let pause = Transition::Pause(cause);
+                self.apply_transition(&snapshot, Author::Server, open, pause, &listeners, None)
+                    .await?;
+                Ok(true)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+}
+
+/// Whether a retry would fail too, as with an ACL that was set meanwhile.
+fn is_permanent(code: ProblemCode) -> bool {
+    !matches!(code, ProblemCode::Unavailable | ProblemCode::PreconditionFailed)
+}

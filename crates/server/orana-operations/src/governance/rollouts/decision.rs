@@ -1,0 +1,443 @@
+//! Decides from the recorded checks whether a rollout advances, pauses or rolls back. It is called right after a round of
+//! checks, so the latest result of each instance is current.
+
+use std::time::Duration;
+
+use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutState, WatchedInstance};
+use orana_api::{Message, MessageCode, message};
+use orana_core::Timestamp;
+
+use super::transition::Transition;
+
+/// A result counts once it has lasted this long, which takes three checks.
+const CONFIRMATION_TIME: Duration = Duration::from_millis(3_500);
+/// Intermittent failures count once there are [`MAX_FLAPS`] within this time.
+const FLAP_WINDOW: Duration = Duration::from_mins(1);
+const MAX_FLAPS: usize = 3;
+/// A rollback needs a baseline without any failure for this long. A shared outage does not reach all instances at once.
+const BASELINE_QUIET_TIME: Duration = Duration::from_secs(15);
+/// Clients reconnect and register again within this time after a member fails.
+pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(30);
+
+/// The checks of one instance, or of the query for one group.
+#[derive(Clone, Copy)]
+pub(super) struct Checks<'c>(pub(super) &'c [CheckSpan]);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Baseline {
+    Passing,
+    Failing,
+    /// The next checks will tell.
+    Unsettled,
+    Absent,
+}
+
+fn has_signal(result: CheckResult) -> bool {
+    result == CheckResult::Passed || result.is_failure()
+}
+
+impl Checks<'_> {
+    /// For how long the latest results have all matched; `None` if the very latest does not.
+    pub(super) fn lasted(self, matches: impl Fn(CheckResult) -> bool, now: Timestamp) -> Option<Duration> {
+        let run = self.0.iter().rev().take_while(|span| matches(span.result));
+        run.last().map(|first| now - first.since)
+    }
+
+    fn has_passed(self, now: Timestamp) -> bool {
+        self.lasted(|result| result == CheckResult::Passed, now) >= Some(CONFIRMATION_TIME)
+    }
+
+    /// The runs of failures that reach into the last `window`.
+    fn recent_failures(self, window: Duration, now: Timestamp) -> usize {
+        let ends = self.0.iter().skip(1).map(|next| next.since).chain([now]);
+        let spans = self.0.iter().zip(ends);
+        spans
+            .filter(|(span, end)| span.result.is_failure() && now - *end < window)
+            .count()
+    }
+
+    /// How often the instance has gone down since `start`. A process that crashes fails no check: it is just absent.
+    fn disappearances(self, start: Timestamp) -> usize {
+        let is_absent = |span: &CheckSpan| matches!(span.result, CheckResult::Gone | CheckResult::Unreachable);
+        let runs = self.0.split(|span| has_signal(span.result));
+        runs.filter(|run| run.iter().any(|span| is_absent(span) && span.since >= start))
+            .count()
+    }
+
+    fn is_failing(self, now: Timestamp) -> bool {
+        self.lasted(CheckResult::is_failure, now)
+            .is_some_and(|lasted| lasted >= CONFIRMATION_TIME || self.recent_failures(FLAP_WINDOW, now) >= MAX_FLAPS)
+    }
+}
+
+fn judge_baseline(baseline: &[Checks<'_>], now: Timestamp) -> Baseline {
+    let any = |test: &dyn Fn(Checks<'_>) -> bool| baseline.iter().copied().any(test);
+    if any(&|checks| checks.is_failing(now)) {
+        Baseline::Failing
+    } else if any(&|checks| checks.recent_failures(BASELINE_QUIET_TIME, now) > 0) {
+        Baseline::Unsettled
+    } else if any(&|checks| checks.lasted(has_signal, now).is_some()) {
+        Baseline::Passing
+    } else if any(&|checks| {
+        checks
+            .lasted(|result| !has_signal(result), now)
+            .is_some_and(|time| time < RECONNECT_TIME)
+    }) {
+        Baseline::Unsettled
+    } else {
+        Baseline::Absent
+    }
+}
+
+fn canaries(rollout: &Rollout) -> impl Iterator<Item = &WatchedInstance> + Clone {
+    rollout.instances.iter().filter(|one| one.canary_since.is_some())
+}
+
+/// A rejection names the content as the cause, so neither canaries nor baseline need a health endpoint for it.
+fn find_rejection(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)> {
+    let is_rejection = |result| result == CheckResult::Rejected;
+    let rejecting =
+        canaries(rollout).filter(|one| Checks(&one.checks).lasted(is_rejection, now) >= Some(CONFIRMATION_TIME));
+    let count = Some(rejecting.count()).filter(|count| *count > 0)?;
+    let has_baseline = rollout.instances.iter().any(|one| one.canary_since.is_none());
+    let cause = message!(
+        RolloutCanariesRejected,
+        "{count} of {total} canary instances rejected the new content",
+        count = count,
+        total = canaries(rollout).count()
+    );
+    Some((
+        if has_baseline {
+            Baseline::Passing
+        } else {
+            Baseline::Absent
+        },
+        cause,
+    ))
+}
+
+/// If canaries fail by any signal: what the baseline shows by the same signal, and the cause for a rollback.
+fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)> {
+    if let Some(rejection) = find_rejection(rollout, now) {
+        return Some(rejection);
+    }
+    let failing = canaries(rollout).filter(|one| one.was_healthy && Checks(&one.checks).is_failing(now));
+    let count = failing.count();
+    if count > 0 {
+        let baseline = rollout
+            .instances
+            .iter()
+            .filter(|one| one.canary_since.is_none() && one.was_healthy);
+        let cause = message!(
+            RolloutCanariesFailed,
+            "{count} of {total} canary instances failed their health checks",
+            count = count,
+            total = canaries(rollout).count()
+        );
+        return Some((
+            judge_baseline(&Vec::from_iter(baseline.map(|one| Checks(&one.checks))), now),
+            cause,
+        ));
+    }
+    Checks(&rollout.canary_query).is_failing(now).then(|| {
+        let cause = message!(
+            RolloutQueryFailed,
+            "the Prometheus query for the canaries is above its limit"
+        );
+        (judge_baseline(&[Checks(&rollout.baseline_query)], now), cause)
+    })
+}
+
+fn react_to_failure(rollout: &Rollout, baseline: Baseline, cause: Message) -> Option<Transition> {
+    match baseline {
+        Baseline::Unsettled => None,
+        Baseline::Passing => Some(Transition::RollBack(cause)),
+        Baseline::Absent if rollout.policy.rollback_without_baseline == Some(true) => Some(Transition::RollBack(cause)),
+        Baseline::Absent => Some(Transition::Pause(message!(
+            RolloutNoBaseline,
+            "canaries are failing, and there is no healthy baseline to compare them with"
+        ))),
+        Baseline::Failing => Some(Transition::Pause(message!(
+            RolloutBothFailing,
+            "both canaries and baseline are failing, so the cause may be a shared dependency"
+        ))),
+    }
+}
+
+/// For how long a canary has been gone, has lacked the new content, or has lost the health endpoint that it had.
+fn missing_for(canary: &WatchedInstance, now: Timestamp) -> Option<Duration> {
+    let is_missing = |result| match result {
+        CheckResult::Gone | CheckResult::NotDelivered => true,
+        other => canary.was_healthy && !has_signal(other),
+    };
+    Checks(&canary.checks).lasted(is_missing, now)
+}
+
+fn judge_progress(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
+    let started_at = rollout.stages.get(rollout.stage)?.started_at?;
+    let disappearances = |one: &WatchedInstance| Checks(&one.checks).disappearances(started_at);
+    if canaries(rollout).any(|one| one.was_healthy && disappearances(one) >= MAX_FLAPS) {
+        return Some(Transition::Pause(message!(
+            RolloutCanaryRestarting,
+            "a canary keeps disappearing and returning, so the change may make it crash"
+        )));
+    }
+    let missing = canaries(rollout).filter_map(|one| Some((missing_for(one, now)?, one.latest())));
+    if let Some((time, latest)) = missing.max_by_key(|(time, _)| *time) {
+        let cause = match latest {
+            Some(CheckResult::NotDelivered) => {
+                message!(RolloutNotDelivered, "a canary has not fetched the new content")
+            }
+            _ => message!(
+                RolloutCanaryGone,
+                "a canary has disappeared, or can no longer be checked"
+            ),
+        };
+        return (time >= RECONNECT_TIME).then_some(Transition::Pause(cause));
+    }
+
+    let is_time_only = rollout.policy.time_only == Some(true);
+    let has_probes = canaries(rollout).any(|one| one.latest().is_some_and(has_signal));
+    if !has_probes && rollout.policy.query.is_none() && !is_time_only {
+        let cause = message!(
+            RolloutNoSignal,
+            "no canary can be checked, so nothing shows whether the change works"
+        );
+        return (now - started_at >= CONFIRMATION_TIME).then_some(Transition::Pause(cause));
+    }
+    let bake_ends_at = rollout.bake_ends_at()?;
+    // The bake time of a canary starts again when it returns.
+    let is_baking_again = |one: &WatchedInstance| {
+        let present_for = Checks(&one.checks).lasted(has_signal, now);
+        one.was_healthy && disappearances(one) > 0 && present_for < Some(bake_ends_at - started_at)
+    };
+    if now < bake_ends_at || canaries(rollout).any(is_baking_again) {
+        return None;
+    }
+
+    let query = Checks(&rollout.canary_query);
+    let has_query_data = query.lasted(has_signal, now).is_some();
+    if rollout.policy.query.is_some() && !has_query_data && !is_time_only {
+        return Some(Transition::Pause(message!(
+            RolloutQueryNoData,
+            "the Prometheus query returns no value for the canaries"
+        )));
+    }
+    let mut healthy = canaries(rollout).filter(|one| one.was_healthy).peekable();
+    if has_probes && healthy.peek().is_none() {
+        return Some(Transition::Pause(message!(
+            RolloutStillFailing,
+            "the canaries were failing before the change, and still are"
+        )));
+    }
+    let has_passed =
+        healthy.all(|one| Checks(&one.checks).has_passed(now)) && (!has_query_data || query.has_passed(now));
+    has_passed.then(|| Transition::next_stage(rollout))
+}
+
+/// `None` to keep watching.
+pub(super) fn decide(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
+    let failure = find_failure(rollout, now);
+    match (rollout.state, failure) {
+        (RolloutState::Running, None) => judge_progress(rollout, now),
+        (RolloutState::Running, Some((baseline, cause))) => react_to_failure(rollout, baseline, cause),
+        (RolloutState::Paused, Some((baseline, cause))) => {
+            // When a shared outage ends, the baseline may recover first. That must not look like a bad change.
+            let is_shared = rollout
+                .cause
+                .as_ref()
+                .is_some_and(|cause| cause.code == MessageCode::RolloutBothFailing);
+            let reaction = react_to_failure(rollout, baseline, cause).filter(|_| !is_shared)?;
+            (baseline == Baseline::Failing || matches!(reaction, Transition::RollBack(_))).then_some(reaction)
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use orana_api::parse_term;
+    use orana_api::rollouts::RolloutPolicy;
+
+    use super::super::stages::plan_stages;
+    use super::*;
+
+    const HEALTHY: &str = "0:passed";
+    const FAILING: &str = "0:passed 50:failed";
+
+    pub(in super::super) fn at(seconds: i64) -> Timestamp {
+        Timestamp::from_millis(seconds * 1_000)
+    }
+
+    /// Each span is `SECONDS:RESULT`.
+    fn spans(text: &str) -> Vec<CheckSpan> {
+        let span = |word: &str| {
+            let (seconds, result) = word.split_once(':').unwrap();
+            CheckSpan {
+                since: at(seconds.parse().unwrap()),
+                result: parse_term(result).unwrap(),
+            }
+        };
+        text.split_whitespace().map(span).collect()
+    }
+
+    /// In the first of three stages, which started at 0 s and bakes until 100 s.
+    pub(in super::super) fn rollout(canaries: &[&str], baseline: &[&str]) -> Rollout {
+        let policy = RolloutPolicy {
+            bake: "100s".parse().ok(),
+            ..RolloutPolicy::default()
+        };
+        let mut instances = Vec::new();
+        for (prefix, group) in [("c", canaries), ("b", baseline)] {
+            instances.extend(group.iter().enumerate().map(|(number, checks)| WatchedInstance {
+                host: format!("{prefix}{number}"),
+                canary_since: (prefix == "c").then_some(at(0)),
+                was_healthy: checks.contains("passed"),
+                checks: spans(checks),
+            }));
+        }
+        let mut stages = plan_stages(4, &policy);
+        stages[0].started_at = Some(at(0));
+        Rollout {
+            id: 1,
+            revision: 2,
+            config: Default::default(),
+            state: RolloutState::Running,
+            cause: None,
+            since: at(0),
+            by: "ann".into(),
+            reason: None,
+            policy,
+            stages,
+            stage: 0,
+            instances,
+            canary_query: Vec::new(),
+            baseline_query: Vec::new(),
+            added_keys: Vec::new(),
+        }
+    }
+
+    fn outcome(rollout: &Rollout, seconds: i64) -> String {
+        match decide(rollout, at(seconds)) {
+            None => "wait".to_owned(),
+            Some(Transition::RollBack(_)) => "roll back".to_owned(),
+            Some(Transition::Pause(cause)) => cause.code.to_string(),
+            Some(other) => format!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn canaries_are_compared_with_the_baseline() {
+        for (canary, baseline, seconds, expected) in [
+            (HEALTHY, HEALTHY, 99, "wait"),
+            (HEALTHY, HEALTHY, 100, "Advance"),
+            (HEALTHY, FAILING, 100, "Advance"),
+            (FAILING, HEALTHY, 52, "wait"),
+            (FAILING, HEALTHY, 54, "roll back"),
+            ("0:passed 50:timed_out", HEALTHY, 54, "roll back"),
+            (
+                "0:passed 10:failed 12:passed 20:failed 22:passed 30:failed",
+                HEALTHY,
+                30,
+                "roll back",
+            ),
+            ("0:passed 96:failed 98:passed", HEALTHY, 100, "wait"),
+            ("0:passed 96:failed 98:passed", HEALTHY, 102, "Advance"),
+            (FAILING, FAILING, 54, "rollout-both-failing"),
+            (FAILING, "0:passed 54:failed", 54, "wait"),
+            (FAILING, "0:passed 48:failed 50:passed", 54, "wait"),
+            (FAILING, "0:passed 48:failed 50:passed", 66, "roll back"),
+            (FAILING, "0:passed 49:gone", 54, "wait"),
+            (FAILING, "0:passed 49:gone", 80, "rollout-no-baseline"),
+            (FAILING, "0:failed", 54, "rollout-no-baseline"),
+            ("0:failed", HEALTHY, 99, "wait"),
+            ("0:failed", HEALTHY, 100, "rollout-still-failing"),
+            ("0:failed 4:passed", "0:failed", 100, "Advance"),
+            ("0:passed 90:gone", HEALTHY, 110, "wait"),
+            ("0:passed 40:unreachable 42:gone 46:passed", HEALTHY, 145, "wait"),
+            ("0:passed 40:unreachable 42:gone 46:passed", HEALTHY, 146, "Advance"),
+            (
+                "0:passed 20:gone 26:passed 46:unreachable 52:passed 72:gone",
+                HEALTHY,
+                72,
+                "rollout-canary-restarting",
+            ),
+            ("0:passed 90:unreachable 95:gone", HEALTHY, 120, "rollout-canary-gone"),
+            ("0:passed 2:inconclusive", HEALTHY, 32, "rollout-canary-gone"),
+            ("0:passed 2:not_delivered", HEALTHY, 32, "rollout-not-delivered"),
+            ("0:passed 50:rejected", HEALTHY, 52, "wait"),
+            ("0:passed 50:rejected", HEALTHY, 54, "roll back"),
+            ("0:passed 50:rejected", FAILING, 54, "roll back"),
+            ("0:no_endpoint 2:rejected", "0:no_endpoint", 4, "wait"),
+            ("0:no_endpoint 2:rejected", "0:no_endpoint", 6, "roll back"),
+            ("0:inconclusive", HEALTHY, 4, "rollout-no-signal"),
+            ("0:not_allowed", "0:not_allowed", 4, "rollout-no-signal"),
+        ] {
+            let rollout = rollout(&[canary], &[baseline]);
+            assert_eq!(
+                outcome(&rollout, seconds),
+                expected,
+                "{canary} / {baseline} at {seconds}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_operator_can_choose_time_alone_and_a_rollback_without_baseline() {
+        for (canary, seconds, expected) in [
+            ("0:no_endpoint", 99, "wait"),
+            ("0:no_endpoint", 100, "Complete"),
+            ("0:no_endpoint 10:gone", 100, "rollout-canary-gone"),
+            (FAILING, 54, "roll back"),
+        ] {
+            let mut rollout = rollout(&[canary], &[]);
+            rollout.stages.truncate(1);
+            rollout.policy.time_only = Some(true);
+            rollout.policy.rollback_without_baseline = Some(true);
+            assert_eq!(outcome(&rollout, seconds), expected, "{canary}");
+        }
+    }
+
+    #[test]
+    fn a_query_is_a_second_signal() {
+        for (probes, canary, baseline, expected) in [
+            (HEALTHY, HEALTHY, HEALTHY, "Advance"),
+            ("0:no_endpoint", HEALTHY, HEALTHY, "Advance"),
+            (HEALTHY, FAILING, HEALTHY, "roll back"),
+            (HEALTHY, FAILING, FAILING, "rollout-both-failing"),
+            (HEALTHY, FAILING, "0:inconclusive", "rollout-no-baseline"),
+            (HEALTHY, "0:unreachable", "0:unreachable", "rollout-query-no-data"),
+        ] {
+            let mut rollout = rollout(&[probes], &[probes]);
+            rollout.policy.query = Some("up".into());
+            (rollout.canary_query, rollout.baseline_query) = (spans(canary), spans(baseline));
+            assert_eq!(outcome(&rollout, 100), expected, "{probes} / {canary} / {baseline}");
+        }
+    }
+
+    #[test]
+    fn a_paused_rollout_never_advances_and_rolls_back_only_if_the_outage_is_not_shared() {
+        for (cause, canary, baseline, expected) in [
+            (message!(RolloutPausedByOperator, ""), HEALTHY, HEALTHY, "wait"),
+            (message!(RolloutPausedByOperator, ""), FAILING, HEALTHY, "roll back"),
+            (
+                message!(RolloutPausedByOperator, ""),
+                FAILING,
+                FAILING,
+                "rollout-both-failing",
+            ),
+            (message!(RolloutNoBaseline, ""), FAILING, "0:failed", "wait"),
+            (message!(RolloutBothFailing, ""), FAILING, FAILING, "wait"),
+            (
+                message!(RolloutBothFailing, ""),
+                FAILING,
+                "0:passed 50:failed 60:passed",
+                "wait",
+            ),
+        ] {
+            let mut rollout = rollout(&[canary], &[baseline]);
+            (rollout.state, rollout.cause) = (RolloutState::Paused, Some(cause));
+            assert_eq!(outcome(&rollout, 200), expected, "{canary} / {baseline}");
+        }
+    }
+}

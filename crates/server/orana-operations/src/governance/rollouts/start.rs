@@ -1,0 +1,310 @@
+//! Starts a rollout: reviews the change as a direct publish would, finds the instances, and writes the first stage.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::configs::PutConfig;
+use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
+use orana_api::{Message, ProblemCode, message};
+use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, StageAudience};
+use orana_core::audit::{AuditEvent, RolloutStep};
+use orana_member::wall_time;
+use orana_state::audit::AuditNote;
+use orana_state::{ServiceDirectory, Zxid};
+use orana_wire::nacos::content_md5;
+
+use super::checks::{StageableListeners, find_endpoints, overrides_of};
+use super::policy::namespace_policy;
+use super::record::{OpenRollout, RolloutRecord};
+use super::stages::{enter_stage, plan_stages};
+use super::transition::describe_step;
+use crate::clients::is_config_of;
+use crate::governance::canary::{check_no_rollout, open_release};
+use crate::governance::configs::{named_attributes, plan_put};
+use crate::governance::planned_change::{ChangeOptions, PlannedWrite};
+use crate::health_endpoint::health_probe;
+use crate::inventory::may_read_details;
+use crate::masking::sees_config_secrets;
+use crate::{OperationError, OperationResult, Operations, shorten};
+
+const MAX_ACTIVE_PER_NAMESPACE: usize = 100;
+const MAX_SERVICES: usize = 200;
+const MAX_ADDED_KEYS: usize = 20;
+
+fn as_direct_publish(request: &StartRollout) -> PutConfig {
+    PutConfig {
+        config: request.config.clone(),
+        content: request.content.clone().into(),
+        format: request.format.clone(),
+        description: request.description.clone(),
+        tags: request.tags.clone(),
+        application: request.application.clone(),
+        if_match: request.if_match.clone(),
+        if_none_match: request.if_none_match.clone(),
+        force: request.force,
+        dry_run: request.dry_run,
+        revert_after: None,
+        reason: request.reason.clone(),
+    }
+}
+
+fn check_can_start(snapshot: &Snapshot, config: &Config) -> OperationResult<()> {
+    check_no_rollout(config)?;
+    if open_release(config).is_some() {
+        return Err(OperationError::conflict(message!(
+            RolloutCanaryOpen,
+            "`{data_id}` has a canary release; stop or promote it first",
+            data_id = config.id.display_data_id()
+        )));
+    }
+    let state = snapshot.state();
+    let released = ConfigId::with_canary_release(state, Some(&config.id.namespace));
+    let is_staged = |id: &&ConfigId| Config::read(state, id).is_ok_and(|other| other.staged().is_some());
+    if released.len() >= MAX_ACTIVE_PER_NAMESPACE
+        && released.iter().filter(is_staged).count() >= MAX_ACTIVE_PER_NAMESPACE
+    {
+        return Err(OperationError::conflict(message!(
+            TooManyRollouts,
+            "this namespace already has {count} rollouts in progress; wait for one to end",
+            count = MAX_ACTIVE_PER_NAMESPACE
+        )));
+    }
+    Ok(())
+}
+
+/// The caller's services that have an instance with a health endpoint on a listener's host. Where several share a host,
+/// those in the config's namespace win, because another team can choose any name. Among them, the one that is named
+/// like the config or its listener wins.
+fn find_services(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    id: &ConfigId,
+    policy: &RolloutPolicy,
+    listeners: &StageableListeners,
+) -> Vec<ServiceDirectory> {
+    let mut by_host: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for service in snapshot.services().filter(|service| may_read_details(service, caller)) {
+        for instance in service.instances.iter() {
+            if listeners.hosts.contains(&*instance.address.host)
+                && health_probe(instance, overrides_of(policy), "").is_some()
+            {
+                let name = &**instance.application();
+                let is_named = is_config_of(&id.data_id, name) || listeners.applications.contains(name);
+                let fit = (service.id.namespace == id.namespace, is_named);
+                by_host
+                    .entry(&instance.address.host)
+                    .or_default()
+                    .push((fit, service.id.directory()));
+            }
+        }
+    }
+    let mut directories = BTreeSet::new();
+    for candidates in by_host.values() {
+        let best = candidates.iter().map(|(fit, _)| *fit).max();
+        directories.extend(
+            candidates
+                .iter()
+                .filter(|(fit, _)| Some(*fit) == best)
+                .map(|(_, one)| *one),
+        );
+    }
+    directories.into_iter().take(MAX_SERVICES).cloned().collect()
+}
+
+/// What the rollout will not protect.
+fn limitations(snapshot: &Snapshot, record: &RolloutRecord, listeners: &StageableListeners) -> Vec<Message> {
+    let mut warnings = Vec::new();
+    if listeners.unstageable > 0 {
+        warnings.push(message!(
+            RolloutNotStaged,
+            "listeners that cannot be staged, such as ZooKeeper clients, get the change last and unchecked: {count}",
+            count = listeners.unstageable
+        ));
+    }
+    let checked = find_endpoints(snapshot, record, |host| listeners.hosts.contains(host)).len();
+    if checked < listeners.hosts.len() {
+        warnings.push(message!(
+            RolloutUnchecked,
+            "{count} of {total} instances cannot be checked, because no HTTP service is registered at their address",
+            count = listeners.hosts.len() - checked,
+            total = listeners.hosts.len()
+        ));
+    }
+    warnings
+}
+
+/// A rollout before its first stage.
+fn new_record(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    request: StartRollout,
+    write: &PlannedWrite,
+    listeners: &StageableListeners,
+) -> OperationResult<RolloutRecord> {
+    let id = &write.id;
+    let policy = request
+        .policy
+        .or(namespace_policy(snapshot.state(), &id.namespace)?.unwrap_or_default());
+    let mut added_keys = write.compare_keys().added;
+    added_keys.truncate(if sees_config_secrets(caller, id) {
+        MAX_ADDED_KEYS
+    } else {
+        0
+    });
+    Ok(RolloutRecord {
+        base: write.changed,
+        content_md5: content_md5(&request.content),
+        account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
+        services: find_services(snapshot, caller, id, &policy, listeners),
+        rollout: Rollout {
+            id: snapshot.state().zxid().0,
+            revision: 0,
+            config: id.to_name(),
+            state: RolloutState::Running,
+            cause: None,
+            since: wall_time(),
+            by: caller.name().to_owned(),
+            reason: request
+                .reason
+                .filter(|reason| !reason.is_empty())
+                .map(|reason| shorten(&reason)),
+            stages: plan_stages(listeners.hosts.len(), &policy),
+            stage: 0,
+            policy,
+            instances: Vec::new(),
+            canary_query: Vec::new(),
+            baseline_query: Vec::new(),
+            added_keys,
+        },
+    })
+}
+
+impl Operations {
+    /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
+    pub async fn start_rollout(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: StartRollout,
+    ) -> OperationResult<StartedRollout> {
+        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        self.check_policy(caller, &request.policy)?;
+        let config = snapshot.config(&id)?;
+        check_can_start(&snapshot, &config)?;
+        let direct = as_direct_publish(&request);
+        let planned = plan_put(&config, direct.clone(), caller)?;
+        let write = planned.writes[0].clone();
+        let dry_run = ChangeOptions::new(true, None, None);
+        let mut change = self.publish(snapshot.clone(), caller, planned, &dry_run).await?;
+        let listeners = self.stageable_listeners(&config).await;
+        if change.writes.is_empty() || listeners.hosts.is_empty() {
+            return self.publish_unstaged(caller, direct, &listeners).await;
+        }
+
+        let is_dry_run = request.dry_run;
+        let record = new_record(&snapshot, caller, request, &write, &listeners)?;
+        change.dry_run = is_dry_run;
+        for warning in limitations(&snapshot, &record, &listeners) {
+            change.warnings.push(warning.to_string());
+            change.validation_warnings.push(warning);
+        }
+        let previous = OpenRollout::read(snapshot.state(), &id)?;
+        let mut open = OpenRollout {
+            config,
+            record,
+            changed: previous.map_or(Zxid(0), |previous| previous.changed),
+        };
+        if !is_dry_run {
+            let release = ConfigWrite {
+                id: id.clone(),
+                audience: None,
+                version: write.after,
+                named: Some(named_attributes(&direct)),
+                expected: Some(
+                    open.config
+                        .overtaken
+                        .as_ref()
+                        .map_or(Zxid(0), |release| release.changed),
+                ),
+            };
+            change.revision = self
+                .write_first_stage(&snapshot, caller, &mut open, release, &listeners)
+                .await?
+                .0;
+            if let Err(error) = self.discard_draft(caller, &id).await {
+                tracing::debug!(%error, "a rollout has started, but its draft could not be deleted");
+            }
+        }
+        let rollout = Some(Rollout {
+            revision: change.revision,
+            ..open.record.rollout
+        });
+        Ok(StartedRollout { change, rollout })
+    }
+
+    async fn may_lack_listeners(&self) -> bool {
+        let report = self.catalog.subscribers(&[], self.revision()).await;
+        let is_waiting = report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero());
+        is_waiting || !report.unresponsive_members.is_empty()
+    }
+
+    async fn publish_unstaged(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: PutConfig,
+        listeners: &StageableListeners,
+    ) -> OperationResult<StartedRollout> {
+        if listeners.hosts.is_empty() && self.may_lack_listeners().await {
+            let cause = message!(
+                RolloutListenersUnknown,
+                "no listener is known, but a member is not responding or its clients are reconnecting; try again, or publish directly"
+            );
+            return Err(OperationError::new(ProblemCode::Unavailable, cause));
+        }
+        let mut change = self.put_config(caller, request).await?.change;
+        if listeners.unstageable > 0 && !change.writes.is_empty() {
+            let warning = message!(
+                RolloutNothingToStage,
+                "only Nacos and HTTP clients can be staged and none is listening, so all listeners get this change at once"
+            );
+            change.warnings.push(warning.to_string());
+            change.validation_warnings.push(warning);
+        }
+        Ok(StartedRollout { change, rollout: None })
+    }
+
+    /// Checks the instances first, because only the failure of a canary that was healthy says anything about the change.
+    async fn write_first_stage(
+        &self,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        open: &mut OpenRollout,
+        mut release: ConfigWrite,
+        listeners: &StageableListeners,
+    ) -> OperationResult<Zxid> {
+        let mut audience = StageAudience {
+            base: open.record.base,
+            addresses: Some(BTreeSet::new()),
+        };
+        self.run_checks(snapshot, &mut open.record, Some(&audience), listeners)
+            .await;
+        let rollout = &mut open.record.rollout;
+        rollout.since = wall_time();
+        enter_stage(rollout, &mut audience, &listeners.hosts, rollout.since);
+        release.audience = Some(Audience::Stage(audience));
+
+        let event = AuditEvent::RolloutChanged {
+            config: rollout.config.clone(),
+            step: RolloutStep::Started,
+        };
+        let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
+        let author = Author::Client(caller);
+        let mut plan = ConfigPlan::default();
+        plan.add(snapshot.state(), &snapshot.named_by_rule(&release.id), author, &release)?;
+        plan.change.records.push(open.write());
+        Ok(self
+            .catalog
+            .commit(author, AuditNote::new(event, Some(&reason)), plan)
+            .await?)
+    }
+}

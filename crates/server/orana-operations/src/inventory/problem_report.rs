@@ -1,0 +1,309 @@
+//! Collects the problems that a caller may see. The console, the command line, metrics and webhooks all start here.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::configs::RuleState;
+use orana_api::events::EventEntry;
+use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_api::services::ServiceState;
+use orana_catalog::Snapshot;
+use orana_core::Timestamp;
+use orana_member::wall_time;
+use orana_state::{InstanceEvent, State};
+
+use super::problems::{
+    CRASH_PERIOD, MAX_PROBLEMS_OF_A_KIND, ProblemSources, REJECTION_PERIOD, complete_problems, crashed_service_ids,
+    find_problems, is_of_application, join_losses, keep_first_of_each,
+};
+use super::service_health::ServiceHealth;
+use super::services_in;
+use crate::audit::AuditQuery;
+use crate::clients::ClientSurvey;
+use crate::drains::DrainRecord;
+use crate::events::{self, EventQuery, StoredEvent};
+use crate::governance::canary::open_canary_releases;
+use crate::governance::rollouts::stopped_rollouts;
+use crate::governance::rule_list::find_rules;
+use crate::{OperationResult, Operations};
+
+/// The events after which an instance is not serving.
+const DEPARTURES: [InstanceEvent; 8] = [
+    InstanceEvent::Removed,
+    InstanceEvent::Closed,
+    InstanceEvent::Expired,
+    InstanceEvent::SelfPreservation,
+    InstanceEvent::MissedHeartbeats,
+    InstanceEvent::Drained,
+    InstanceEvent::Disconnected,
+    InstanceEvent::Hidden,
+];
+/// These have their own query, so that the deregistrations of a deployment cannot displace them.
+const LOSSES: [InstanceEvent; 4] = [
+    InstanceEvent::Closed,
+    InstanceEvent::Expired,
+    InstanceEvent::Disconnected,
+    InstanceEvent::Hidden,
+];
+const MAX_DEPARTURES: usize = 500;
+const MAX_LOSSES: usize = 10_000;
+const MAX_LOSSES_OF_A_NAMESPACE: usize = 2_000;
+const MAX_CRASHED_NAMES: usize = 200;
+const MAX_REJECTIONS: usize = 200;
+/// Further services have no series, so that clients cannot overload Prometheus.
+const MAX_SERVICE_METRICS: usize = 1_000;
+
+/// The problems at one moment. Each list starts with the most urgent kind.
+pub(crate) struct ProblemReport {
+    /// One for each cause.
+    pub(crate) open: Vec<OpenProblem>,
+    /// The same before services that crashed together are joined. These keep their IDs while other services recover.
+    pub(crate) separate: Vec<OpenProblem>,
+    pub(crate) muted: Vec<OpenProblem>,
+    pub(super) snapshot: Snapshot,
+    pub(super) services: Vec<Arc<ServiceHealth>>,
+    /// `None` for a guest.
+    pub(super) survey: Option<Arc<ClientSurvey>>,
+}
+
+/// The numbers that Prometheus reads about services and problems.
+pub struct ServiceMetrics {
+    /// At most 1,000, starting with those that are down and those with the most consumers.
+    pub services: Vec<ServiceGauges>,
+    /// The number of further services.
+    pub omitted_services: usize,
+    /// The problems that are not muted.
+    pub problems: Vec<OpenProblem>,
+}
+
+/// The state of one service.
+pub struct ServiceGauges {
+    /// The ID of its namespace.
+    pub namespace: String,
+    /// Its group in the registry.
+    pub group: String,
+    /// Its name, or `INTERFACE:VERSION:GROUP`.
+    pub name: String,
+    /// The number of its instances.
+    pub instances: usize,
+    /// The number of those that are serving.
+    pub serving: usize,
+    /// The number of its consumers.
+    pub consumers: usize,
+    /// Whether it has a problem that leaves consumers without a provider, and is not muted.
+    pub is_down: bool,
+}
+
+impl ServiceGauges {
+    fn without_instances(id: &str) -> ServiceGauges {
+        let id = super::problems::parse_service_id(id);
+        ServiceGauges {
+            namespace: id.namespace.to_string(),
+            group: id.group.to_string(),
+            name: id.short_name().into_owned(),
+            instances: 0,
+            serving: 0,
+            consumers: 0,
+            is_down: true,
+        }
+    }
+}
+
+fn recent_losses(now: Timestamp) -> EventQuery {
+    EventQuery {
+        events: LOSSES.into(),
+        from: Some(now - CRASH_PERIOD),
+        limit: MAX_LOSSES,
+        limit_of_a_namespace: Some(MAX_LOSSES_OF_A_NAMESPACE),
+        ..EventQuery::default()
+    }
+}
+
+impl Operations {
+    /// Shows the unused services whose last instance has crashed as down, so that lists agree with the problems.
+    pub(super) async fn mark_crashed(&self, caller: &Caller, state: &State, services: &mut [Arc<ServiceHealth>]) {
+        let unused = services.iter().filter(|health| health.state == ServiceState::Unused);
+        let names = BTreeSet::from_iter(unused.map(|health| health.service.id.interface().to_owned()));
+        if names.is_empty() {
+            return;
+        }
+        let now = wall_time();
+        let mut query = recent_losses(now);
+        if names.len() <= MAX_CRASHED_NAMES {
+            query.subjects = names.into_iter().collect();
+        }
+        let losses = self.search_events(caller, query).await;
+        let sources = ProblemSources {
+            now,
+            removals: self.removals_after(caller, &losses, services).await,
+            crashes: losses.iter().map(events::describe).collect(),
+            services,
+            ..ProblemSources::default()
+        };
+        let crashed = crashed_service_ids(&sources, state);
+        for health in services {
+            if health.state == ServiceState::Unused && crashed.contains(&health.service.id.to_string()) {
+                Arc::make_mut(health).state = ServiceState::NoProvider;
+            }
+        }
+    }
+
+    /// The problems in one namespace or in all, and those of the cluster.
+    pub(crate) async fn problem_report(
+        self: &Arc<Self>,
+        caller: &Caller,
+        namespace: Option<String>,
+    ) -> OperationResult<ProblemReport> {
+        let snapshot = self.catalog.view(caller).await?;
+        let book = self.rule_index(&snapshot).await?;
+        let now = wall_time();
+        let departures = EventQuery {
+            namespace: namespace.clone(),
+            events: DEPARTURES.into(),
+            limit: MAX_DEPARTURES,
+            max_files: Some(2),
+            ..EventQuery::default()
+        };
+        let losses = EventQuery {
+            namespace: namespace.clone(),
+            ..recent_losses(now)
+        };
+        let (services, departures, losses, of_server, error_jumps) = tokio::join!(
+            self.shared_health(&book, services_in(&snapshot, namespace.as_deref())),
+            self.search_events(caller, departures),
+            self.search_events(caller, losses),
+            self.server_problems(caller),
+            self.error_jumps(caller, namespace.as_deref()),
+        );
+        let services = services?;
+        let member_events = if losses.is_empty() {
+            Vec::new()
+        } else {
+            self.member_events().await
+        };
+        let removals = self.removals_after(caller, &losses, &services).await;
+        // A guest may not see clients.
+        let survey = if caller.is_guest() {
+            None
+        } else {
+            Some(Box::pin(self.survey(caller)).await?)
+        };
+        let caller = caller.clone();
+        self.blocking(move |_| {
+            let state = snapshot.state();
+            let namespace = namespace.as_deref();
+            let stored = DrainRecord::visible_to(state, &caller);
+            let drains = stored.drains.iter().filter(|drain| drain.concerns(namespace));
+            let mut rules = find_rules(&book, &snapshot, namespace, |_| true);
+            rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
+            keep_first_of_each(&mut rules, MAX_PROBLEMS_OF_A_KIND, |rule| rule.id.namespace.clone());
+            let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
+            of_clients.retain(|problem| namespace.is_none_or(|name| problem.namespaces == [name]));
+            let rejections = AuditQuery {
+                from: Some(now - REJECTION_PERIOD),
+                limit: MAX_REJECTIONS,
+                ..AuditQuery::default()
+            };
+            let mut sources = ProblemSources {
+                now,
+                of_server,
+                of_clients,
+                error_jumps,
+                member_events,
+                canary_releases: open_canary_releases(state, &caller, namespace),
+                rollouts: stopped_rollouts(&snapshot, namespace, now),
+                services: &services,
+                departures: departures.iter().map(events::describe).collect(),
+                removals,
+                crashes: losses.iter().map(events::describe).collect(),
+                rejections: rejections.search(state, &caller, is_of_application),
+                rules: rules.iter().map(|rule| rule.summarize(&snapshot, &caller)).collect(),
+                drains: drains.map(DrainRecord::describe).collect(),
+                corrupt: Vec::new(),
+            };
+            if caller.sees_everything() {
+                sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
+            }
+            let all = complete_problems(find_problems(&sources), state, now);
+            let (muted, separate): (Vec<_>, Vec<_>) = all.into_iter().partition(|problem| problem.mute.is_some());
+            let open = complete_problems(join_losses(separate.clone(), &sources), state, now);
+            Ok(ProblemReport {
+                open,
+                separate,
+                muted,
+                snapshot: snapshot.clone(),
+                services,
+                survey,
+            })
+        })
+        .await
+    }
+
+    /// The removals from the services that have lost an instance and have none left. They tell whether the last instance
+    /// crashed, or was stopped later.
+    async fn removals_after(
+        &self,
+        caller: &Caller,
+        losses: &[StoredEvent<String>],
+        services: &[Arc<ServiceHealth>],
+    ) -> Vec<EventEntry> {
+        let losses = Vec::from_iter(losses.iter().filter(|entry| entry.is_local_provider()));
+        let mut emptied = BTreeSet::from_iter(losses.iter().map(|entry| entry.service_id()));
+        for health in services.iter().filter(|health| health.service.provider_count() > 0) {
+            emptied.remove(&health.service.id);
+        }
+        let names = BTreeSet::from_iter(emptied.iter().map(|id| id.interface().to_owned()));
+        if names.is_empty() {
+            return Vec::new();
+        }
+        let query = EventQuery {
+            subjects: names.into_iter().take(MAX_CRASHED_NAMES).collect(),
+            events: events::REMOVALS.into(),
+            from: losses.last().map(|oldest| oldest.at),
+            limit: MAX_LOSSES,
+            limit_of_a_namespace: Some(MAX_LOSSES_OF_A_NAMESPACE),
+            ..EventQuery::default()
+        };
+        self.search_events(caller, query)
+            .await
+            .iter()
+            .map(events::describe)
+            .collect()
+    }
+
+    /// The state of the services that the caller may see, and its problems.
+    pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> OperationResult<ServiceMetrics> {
+        let report = self.problem_report(caller, None).await?;
+        self.blocking(move |_| {
+            use OpenProblemKind::{Blocked, NoProvider, NoneServing};
+            let down = report.separate.iter();
+            let down = down.filter(|problem| matches!(problem.kind, NoProvider | NoneServing | Blocked));
+            let mut down = BTreeSet::from_iter(down.map(|problem| problem.subject.as_str()));
+            let mut services = Vec::new();
+            for health in &report.services {
+                let id = &health.service.id;
+                services.push(ServiceGauges {
+                    namespace: id.namespace.to_string(),
+                    group: id.group.to_string(),
+                    name: id.short_name().into_owned(),
+                    instances: health.service.provider_count(),
+                    serving: health.serving,
+                    consumers: health.consumers,
+                    is_down: down.remove(id.to_string().as_str()),
+                });
+            }
+            // These crashed, and have been removed since.
+            services.extend(down.into_iter().map(ServiceGauges::without_instances));
+            services.sort_by_key(|service| (!service.is_down, std::cmp::Reverse(service.consumers)));
+            let omitted_services = services.len().saturating_sub(MAX_SERVICE_METRICS);
+            services.truncate(MAX_SERVICE_METRICS);
+            Ok(ServiceMetrics {
+                services,
+                omitted_services,
+                problems: report.open,
+            })
+        })
+        .await
+    }
+}

@@ -1,0 +1,239 @@
+//! Finds the services whose instances crashed, and joins those that crashed together into one problem.
+//!
+//! The event log is the only source, so every member comes to the same result, also after a restart.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use orana_api::events::{EventEntry, EventKind, EventOrigin};
+use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_api::problems::AffectedService;
+use orana_api::timeline::{MemberEvent, MemberEventKind};
+use orana_api::{Message, Side, message};
+use orana_catalog::{Service, ServiceId};
+use orana_core::Timestamp;
+use orana_state::Address;
+
+use super::ProblemSources;
+use crate::events::is_crash;
+
+/// A crashed service without consumers is a problem for this long.
+pub(in crate::inventory) const CRASH_PERIOD: Duration = Duration::from_hours(1);
+/// The leases of one host expire within this time of each other, because their last heartbeats differ.
+const SAME_CAUSE_WINDOW: Duration = Duration::from_secs(15);
+/// The longest usual lease. A member restart that is older did not cause an expiry.
+const RESTART_WINDOW: Duration = Duration::from_mins(3);
+const RECONNECT_PERIOD: Duration = Duration::from_mins(10);
+const MIN_RECONNECTS: usize = 3;
+
+/// The crashes of providers, by the ID of their service. Each list starts with the newest one.
+pub(super) struct Crashes<'s>(BTreeMap<&'s str, Vec<&'s EventEntry>>);
+
+fn is_local_provider(entry: &EventEntry) -> bool {
+    entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite
+}
+
+fn count_addresses<'e>(entries: impl Iterator<Item = &'e &'e EventEntry>) -> usize {
+    BTreeSet::from_iter(entries.map(|entry| &entry.address)).len()
+}
+
+/// The IDs under which the event log has the former providers of a service. A mapped application that is still running
+/// provides other versions of the interface, so its departures say nothing about this one.
+pub(in crate::inventory) fn provider_ids(service: &Service, is_running: impl Fn(&ServiceId) -> bool) -> Vec<String> {
+    let ServiceId { namespace, group, .. } = &service.id;
+    let mapped = service.mapped_applications.iter();
+    let mapped = mapped.map(|application| ServiceId::new(namespace, group, application));
+    let mapped = mapped.filter(|id| service.provider_count() > 0 || !is_running(id));
+    let ids = std::iter::once(service.id.clone()).chain(mapped);
+    ids.map(|id| id.to_string()).collect()
+}
+
+impl<'s> Crashes<'s> {
+    /// Leaves out the services whose last instance has since been stopped cleanly.
+    pub(super) fn new(sources: &'s ProblemSources<'_>) -> Crashes<'s> {
+        let mut by_service: BTreeMap<&str, Vec<&EventEntry>> = BTreeMap::new();
+        for entry in sources
+            .crashes
+            .iter()
+            .filter(|one| is_local_provider(one) && is_crash(one))
+        {
+            by_service.entry(&entry.service_id).or_default().push(entry);
+        }
+        for entry in sources.removals.iter().filter(|one| is_local_provider(one)) {
+            let is_clean = matches!(entry.event, EventKind::Removed | EventKind::Closed) && !is_crash(entry);
+            let newest = by_service.get(&*entry.service_id).and_then(|crashes| crashes.first());
+            if is_clean && newest.is_some_and(|crash| crash.at < entry.at) {
+                by_service.remove(&*entry.service_id);
+            }
+        }
+        Crashes(by_service)
+    }
+
+    pub(super) fn service_ids(&self) -> impl Iterator<Item = &'s str> {
+        self.0.keys().copied()
+    }
+
+    pub(super) fn addresses_of(&self, id: &str) -> impl Iterator<Item = &'s str> {
+        self.0.get(id).into_iter().flatten().map(|entry| &*entry.address)
+    }
+
+    /// Adds to the problem of a service without instances that its last ones crashed, if they did.
+    pub(super) fn explain(&self, mut problem: OpenProblem, provider_ids: &[String]) -> OpenProblem {
+        let crashes = provider_ids.iter().filter_map(|id| self.0.get(id.as_str())).flatten();
+        let Some(last) = crashes.clone().max_by_key(|entry| entry.at) else {
+            return problem;
+        };
+        problem.namespaces = vec![last.namespace.clone()];
+        problem.at = Some(last.at);
+        problem.cause = Some(message!(
+            FaultLastLost,
+            "its last instance, {address}, stopped without deregistering",
+            address = last.address
+        ));
+        problem.services = vec![AffectedService {
+            id: problem.subject.clone(),
+            lost: count_addresses(crashes.filter(|entry| entry.at + SAME_CAUSE_WINDOW >= last.at)),
+            serving: 0,
+            consumers: problem.count.unwrap_or_default(),
+        }];
+        problem
+    }
+}
+
+/// What happened to a member shortly before instances were lost at `at`. Their clients may not be at fault.
+pub(super) fn member_hint(at: Timestamp, events: &[MemberEvent], of_server: &[OpenProblem]) -> Option<Message> {
+    let is_close = |event: &&MemberEvent| event.at <= at + SAME_CAUSE_WINDOW && at <= event.at + RESTART_WINDOW;
+    let after_restart = events.iter().filter(is_close).find_map(|event| match event.event {
+        MemberEventKind::StartedAfterCrash => Some(message!(
+            HintMemberCrashed,
+            "member {member} restarted after a crash at about the same time; check that the clients can reach the cluster",
+            member = event.member
+        )),
+        MemberEventKind::Stopped => Some(message!(
+            HintMemberRestarted,
+            "member {member} was restarted at about the same time; check that the clients can reach the cluster",
+            member = event.member
+        )),
+        _ => None,
+    });
+    after_restart.or_else(|| {
+        let unreachable = of_server.iter().find(|one| {
+            one.kind == OpenProblemKind::Unreachable && one.at.is_none_or(|since| since <= at + SAME_CAUSE_WINDOW)
+        })?;
+        Some(message!(
+            HintMemberUnreachable,
+            "member {member} is not responding; check that the clients know the addresses of the other members",
+            member = unreachable.subject
+        ))
+    })
+}
+
+/// Replaces the problems of services that crashed together, and those of their hosts, with one problem.
+pub(in crate::inventory) fn join_losses(problems: Vec<OpenProblem>, sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
+    let mut losses = Vec::from_iter(problems.iter().filter(|problem| !problem.services.is_empty()));
+    losses.sort_by_key(|problem| (&problem.namespaces, problem.at, &problem.subject));
+    let together = losses
+        .chunk_by(|one, next| one.namespaces == next.namespaces && next.at <= one.at.map(|at| at + SAME_CAUSE_WINDOW));
+    let mut joined = Vec::new();
+    let mut replaced = BTreeSet::new();
+    for group in together.filter(|group| group.len() > 1) {
+        let (problem, hosts) = of_group(group, sources);
+        replaced.extend(
+            hosts
+                .into_iter()
+                .map(|host| (OpenProblemKind::Expired, host, group[0].namespaces.clone())),
+        );
+        replaced.extend(
+            group
+                .iter()
+                .map(|one| (one.kind, one.subject.clone(), one.namespaces.clone())),
+        );
+        joined.push(problem);
+    }
+    let is_of_server = |problem: &OpenProblem| sources.of_server.iter().any(|one| one.kind == problem.kind);
+    let mut remaining = problems;
+    remaining
+        .retain(|problem| !replaced.contains(&(problem.kind, problem.subject.clone(), problem.namespaces.clone())));
+    let position = remaining.iter().take_while(|problem| is_of_server(problem)).count();
+    remaining.splice(position..position, joined);
+    remaining
+}
+
+/// Returns the problem and the hosts of the lost instances. `group` is sorted by time.
+fn of_group(group: &[&OpenProblem], sources: &ProblemSources<'_>) -> (OpenProblem, BTreeSet<String>) {
+    let (first, last) = (group[0], group[group.len() - 1]);
+    let period = first.at.map(|at| at - SAME_CAUSE_WINDOW)..=last.at.map(|at| at + SAME_CAUSE_WINDOW);
+    let crashes = sources.crashes.iter().filter(|entry| {
+        is_local_provider(entry)
+            && is_crash(entry)
+            && first.namespaces.contains(&entry.namespace)
+            && period.contains(&Some(entry.at))
+    });
+    let crashes = Vec::from_iter(crashes);
+    let mut services = Vec::from_iter(group.iter().flat_map(|problem| problem.services.clone()));
+    let crashed = BTreeSet::from_iter(crashes.iter().map(|entry| &entry.service_id));
+    for health in sources.services.iter().filter(|health| health.serving > 0) {
+        let id = health.service.id.to_string();
+        if crashed.contains(&id) {
+            services.push(AffectedService {
+                lost: count_addresses(crashes.iter().filter(|entry| entry.service_id == id)),
+                id,
+                serving: health.serving,
+                consumers: health.consumers,
+            });
+        }
+    }
+    let problem = OpenProblem {
+        namespaces: first.namespaces.clone(),
+        count: Some(count_addresses(crashes.iter())),
+        total: Some(group.len()),
+        at: first.at,
+        hint: group.iter().find_map(|problem| problem.hint.clone()),
+        services,
+        ..OpenProblem::new(OpenProblemKind::InstancesLost, &first.subject)
+    };
+    let hosts = crashes
+        .iter()
+        .map(|entry| Address::parse(&entry.address).host.into_owned());
+    (problem, hosts.collect())
+}
+
+/// One problem for each instance that keeps losing its connection or its lease.
+pub(super) fn of_reconnects(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
+    // One incident can have several kinds of events, and one event for each service of the process.
+    let mut incidents: BTreeMap<(&str, &str), BTreeMap<EventKind, BTreeSet<Timestamp>>> = BTreeMap::new();
+    for entry in sources.crashes.iter().filter(|entry| is_local_provider(entry)) {
+        if entry.at + RECONNECT_PERIOD >= sources.now && (is_crash(entry) || entry.event == EventKind::Disconnected) {
+            let of_instance = incidents.entry((&entry.namespace, &entry.address)).or_default();
+            let second = Timestamp::from_secs(entry.at.as_secs());
+            of_instance.entry(entry.event).or_default().insert(second);
+        }
+    }
+    let problems = incidents.into_iter().filter_map(|((namespace, address), by_kind)| {
+        let times = by_kind.into_values().max_by_key(BTreeSet::len)?;
+        (times.len() >= MIN_RECONNECTS).then(|| OpenProblem {
+            namespaces: vec![namespace.to_owned()],
+            count: Some(times.len()),
+            at: times.first().copied(),
+            ..OpenProblem::new(OpenProblemKind::ClientReconnecting, address)
+        })
+    });
+    problems.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_is_not_blamed_for_a_loss_before_its_failure() {
+        let unreachable = [OpenProblem {
+            at: Some(Timestamp::from_secs(100)),
+            ..OpenProblem::new(OpenProblemKind::Unreachable, "a")
+        }];
+        for (second, is_blamed) in [(40, false), (95, true), (130, true)] {
+            let hint = member_hint(Timestamp::from_secs(second), &[], &unreachable);
+            assert_eq!(hint.is_some(), is_blamed, "{second}");
+        }
+    }
+}

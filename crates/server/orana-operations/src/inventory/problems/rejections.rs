@@ -1,0 +1,41 @@
+//! Finds the applications whose requests keep being rejected.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use orana_api::overview::{OpenProblem, OpenProblemKind};
+use orana_state::audit::AuditEntry;
+
+/// How long a rejection counts.
+pub(in crate::inventory) const REJECTION_PERIOD: Duration = Duration::from_mins(5);
+/// A burst at the start of a process is not a lasting problem.
+const MIN_DURATION: Duration = Duration::from_secs(30);
+
+/// Whether an application was rejected. People who mistype in the console or the command line are not a problem.
+pub(in crate::inventory) fn is_of_application(entry: &AuditEntry) -> bool {
+    let is_application = entry.protocol != "http" || entry.user.starts_with("token:");
+    entry.note.event.is_rejection() && !entry.protocol.is_empty() && is_application
+}
+
+/// One problem for each account, or for each host without one. `entries` start with the newest one.
+pub(super) fn of_rejections(entries: &[AuditEntry]) -> Vec<OpenProblem> {
+    let mut by_client: BTreeMap<&str, Vec<&AuditEntry>> = BTreeMap::new();
+    for entry in entries {
+        let client = if entry.user.is_empty() {
+            &entry.address
+        } else {
+            &entry.user
+        };
+        by_client.entry(client).or_default().push(entry);
+    }
+    let problems = by_client.into_iter().filter_map(|(client, entries)| {
+        let (newest, oldest) = (entries.first()?, entries.last()?);
+        (newest.at - oldest.at >= MIN_DURATION).then(|| OpenProblem {
+            count: Some(entries.len()),
+            at: Some(oldest.at),
+            reason: Some(format!("{} (from {})", newest.note.reason, newest.address)),
+            ..OpenProblem::new(OpenProblemKind::ClientRejected, client)
+        })
+    });
+    problems.collect()
+}

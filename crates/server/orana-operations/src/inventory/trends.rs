@@ -1,0 +1,103 @@
+//! The totals of each namespace in the last hour, for the charts of the overview.
+//!
+//! Every member samples the whole cluster and keeps the samples in memory, so that they survive the failure of another
+//! member.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_api::overview::{NamespaceSample, OpenProblemKind, TREND_STEP};
+use orana_core::Timestamp;
+use orana_member::panic_policy::Mutex;
+use orana_member::wall_time;
+
+use super::applications::count_instances;
+use super::problem_report::ProblemReport;
+use crate::Operations;
+
+/// Lets the clients of a restarted server reconnect.
+const FIRST_SAMPLE_DELAY: Duration = Duration::from_secs(15);
+const MAX_SAMPLES: usize = 60;
+
+/// The totals of all namespaces at one time.
+pub(super) struct RegistrySample {
+    at: Timestamp,
+    by_namespace: BTreeMap<String, NamespaceSample>,
+}
+
+/// The oldest sample comes first.
+#[derive(Default)]
+pub(crate) struct TrendHistory(Mutex<VecDeque<RegistrySample>>);
+
+impl RegistrySample {
+    /// Blocks.
+    pub(super) fn new(report: &ProblemReport, at: Timestamp) -> RegistrySample {
+        use OpenProblemKind::{Blocked, NoProvider, NoneServing, UnresolvedSubscription};
+        let mut sample = RegistrySample {
+            at,
+            by_namespace: BTreeMap::new(),
+        };
+        for (namespace, counts) in count_instances(&report.services) {
+            sample.totals_mut(namespace).serving_instances = counts.serving;
+        }
+        for problem in report.separate.iter().chain(&report.muted) {
+            if let (Blocked | NoProvider | NoneServing | UnresolvedSubscription, [namespace]) =
+                (problem.kind, &problem.namespaces[..])
+            {
+                sample.totals_mut(namespace).subscribers_without_provider += problem.count.unwrap_or_default();
+            }
+        }
+        for namespace in report.survey.iter().flat_map(|survey| survey.namespaces_of_processes()) {
+            sample.totals_mut(namespace).clients += 1;
+        }
+        sample
+    }
+
+    fn totals_mut(&mut self, namespace: &str) -> &mut NamespaceSample {
+        self.by_namespace.entry(namespace.to_owned()).or_default()
+    }
+
+    fn of_namespace(&self, namespace: &str) -> NamespaceSample {
+        NamespaceSample {
+            at: self.at,
+            ..self.by_namespace.get(namespace).cloned().unwrap_or_default()
+        }
+    }
+}
+
+impl TrendHistory {
+    fn push(&self, sample: RegistrySample) {
+        let mut samples = self.0.lock();
+        if samples.len() == MAX_SAMPLES {
+            samples.pop_front();
+        }
+        samples.push_back(sample);
+    }
+
+    /// The samples of one namespace, followed by `current`.
+    pub(super) fn of_namespace(&self, namespace: &str, current: &RegistrySample) -> Vec<NamespaceSample> {
+        let samples = self.0.lock();
+        let all = samples.iter().filter(|sample| sample.at < current.at).chain([current]);
+        all.map(|sample| sample.of_namespace(namespace)).collect()
+    }
+}
+
+impl Operations {
+    /// Runs until it is dropped. A sample that fails leaves a gap in the charts.
+    pub(crate) async fn sample_trends(self: &Arc<Self>) {
+        tokio::time::sleep(FIRST_SAMPLE_DELAY).await;
+        loop {
+            let sample = async {
+                let report = self.problem_report(&self.access.unrestricted_viewer(), None).await?;
+                self.blocking(move |_| Ok(RegistrySample::new(&report, wall_time())))
+                    .await
+            };
+            match Box::pin(sample).await {
+                Ok(sample) => self.trends.push(sample),
+                Err(error) => tracing::debug!(%error, "cannot sample the totals for the overview; retrying"),
+            }
+            tokio::time::sleep(TREND_STEP).await;
+        }
+    }
+}

@@ -1,0 +1,298 @@
+//! Charges the growth of a nearly full state to the accounts that cause it.
+//!
+//! Size alone does not tell a large team from a runaway client, so the ledger ignores everything below a threshold. Above
+//! it, each account is charged the net effect of its own commands, and is credited when its leases end. The ledger starts
+//! over as soon as the state is below the threshold again. It only measures: members decide what to reject.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::command::{Command, CommandAction};
+use crate::growth::LEASE_BYTES;
+use crate::id::LeaseId;
+use crate::outcome::{CommandEffect, RejectionReason};
+use crate::records::audit::describe_client;
+use crate::state::State;
+use crate::tree::acl::ClientIdentity;
+
+/// The scheme of the identity in [`Command::of_server_for`]. It grants nothing, and no client can have it.
+pub(crate) const PAYER_SCHEME: &str = "payer";
+
+/// A hash of an account's name, small enough for every lease to store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct AccountId(u64);
+
+/// Part of a snapshot.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct GrowthLedger {
+    /// In bytes of [`State::memory_bytes`]. `None` until a leader has set it.
+    threshold: Option<u64>,
+    /// Net bytes by account. A balance is negative if the account has freed more than it has added.
+    balances: Arc<BTreeMap<AccountId, i64>>,
+}
+
+/// What the ledger has to remember while a command is executed.
+pub(crate) struct PendingCharge {
+    excess_before: u64,
+    /// Looked up in advance, because the command may end the lease that names the account.
+    payer: Option<AccountId>,
+}
+
+impl AccountId {
+    fn new(name: &str) -> AccountId {
+        AccountId(xxh3_64(name.as_bytes()))
+    }
+
+    fn of_sender(command: &Command) -> Option<AccountId> {
+        let [user, ..] = describe_client(&command.identities);
+        let payer = command
+            .identities
+            .first()
+            .filter(|first| *first.scheme == *PAYER_SCHEME);
+        let account = payer.map_or(user, |payer| &payer.id);
+        (!account.is_empty()).then(|| AccountId::new(account))
+    }
+}
+
+impl Command {
+    /// A command of the server whose growth is charged to the account that has asked for it earlier.
+    pub fn of_server_for(account: &str, action: CommandAction) -> Command {
+        let payer = ClientIdentity {
+            scheme: PAYER_SCHEME.into(),
+            id: account.into(),
+        };
+        Command {
+            identities: [payer].into(),
+            ..Command::of_server(action)
+        }
+    }
+}
+
+impl State {
+    /// The size from which growth is charged to accounts, in bytes.
+    pub fn pressure_threshold(&self) -> Option<u64> {
+        self.ledger.threshold
+    }
+
+    /// The bytes that the account behind `command` has added since the state passed the threshold. `None` for commands
+    /// of anonymous clients and of the server itself.
+    pub fn charged_bytes(&self, command: &Command) -> Option<u64> {
+        Some(self.balance(self.payer(command)?))
+    }
+
+    /// The bytes that the account with this name has added since the state passed the threshold.
+    pub fn bytes_charged_to(&self, account: &str) -> u64 {
+        self.balance(AccountId::new(account))
+    }
+
+    /// A hash of the name of the account that pays for a lease. `None` for an anonymous client.
+    pub fn lease_account(&self, lease: LeaseId) -> Option<u64> {
+        self.lease(lease)?.account.map(|account| account.0)
+    }
+
+    fn balance(&self, account: AccountId) -> u64 {
+        let balance = self.ledger.balances.get(&account).copied();
+        // Nobody is credited when an administrator or the server deletes an account's data, so a balance can be stale.
+        balance.unwrap_or(0).max(0).cast_unsigned().min(self.excess_bytes())
+    }
+
+    pub(crate) fn set_pressure_threshold(&mut self, bytes: u64) -> CommandEffect {
+        self.ledger.threshold = Some(bytes);
+        CommandEffect::Logged
+    }
+
+    /// Call this before a command is executed, and [`State::charge`] after it.
+    pub(crate) fn prepare_charge(&self, command: &Command) -> PendingCharge {
+        let excess_before = self.excess_bytes();
+        PendingCharge {
+            excess_before,
+            payer: (excess_before > 0).then(|| self.payer(command)).flatten(),
+        }
+    }
+
+    pub(crate) fn charge(
+        &mut self,
+        command: &Command,
+        result: &Result<CommandEffect, RejectionReason>,
+        pending: PendingCharge,
+    ) {
+        let adopted_bytes = self.adopt_lease(command, result);
+        let excess = self.excess_bytes();
+        if excess == 0 {
+            if !self.ledger.balances.is_empty() {
+                self.ledger.balances = Arc::default();
+            }
+            return;
+        }
+        let added = (excess + adopted_bytes).cast_signed() - pending.excess_before.cast_signed();
+        if added != 0
+            && let Some(payer) = pending.payer.or_else(|| self.payer(command))
+        {
+            let balance = Arc::make_mut(&mut self.ledger.balances).entry(payer).or_default();
+            *balance = balance.saturating_add(added);
+        }
+    }
+
+    /// A lease belongs to the first account that uses it, because a ZooKeeper client logs in only after it has its
+    /// session. Returns the bytes that nobody has paid for yet, which the account would otherwise gain when the lease ends.
+    fn adopt_lease(&mut self, command: &Command, result: &Result<CommandEffect, RejectionReason>) -> u64 {
+        let (id, is_new) = match result {
+            Ok(CommandEffect::Granted(id)) => (*id, true),
+            Ok(CommandEffect::Registered { lease: Some(id), .. }) => (*id, id.0 == self.zxid.0),
+            _ => match command.issuer {
+                Some(id) => (id, false),
+                None => return 0,
+            },
+        };
+        if self.lease(id).is_some_and(|lease| lease.account.is_none())
+            && let Some(account) = AccountId::of_sender(command)
+            && let Some(lease) = self.leases.get_mut(&id)
+        {
+            lease.account = Some(account);
+            return if is_new { 0 } else { LEASE_BYTES };
+        }
+        0
+    }
+
+    /// The sender, or else the owner of the lease on whose behalf the server acts.
+    fn payer(&self, command: &Command) -> Option<AccountId> {
+        AccountId::of_sender(command).or_else(|| self.lease(self.affected_lease(command)?)?.account)
+    }
+
+    fn affected_lease(&self, command: &Command) -> Option<LeaseId> {
+        match &command.action {
+            CommandAction::Revoke(lease)
+            | CommandAction::Expire { lease, .. }
+            | CommandAction::Preserve { lease, .. } => Some(*lease),
+            CommandAction::Deregister { key, .. } => self.registration(key)?.lease,
+            _ => command.issuer,
+        }
+    }
+
+    fn excess_bytes(&self) -> u64 {
+        match self.ledger.threshold {
+            // This runs for every command, and subtracting the audit log takes several lookups.
+            Some(threshold) if self.memory_bytes_with_audit_log() > threshold => {
+                self.memory_bytes().saturating_sub(threshold)
+            }
+            _ => 0,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::audit::USER_SCHEME;
+    use crate::{AclEntry, NodeLifetime, WriteOp};
+
+    const ROOM: u64 = 10_000;
+
+    fn by(account: &str, issuer: Option<LeaseId>, action: CommandAction) -> Command {
+        let identity = ClientIdentity {
+            scheme: USER_SCHEME.into(),
+            id: account.into(),
+        };
+        Command {
+            issuer,
+            identities: [identity].into(),
+            action,
+        }
+    }
+
+    fn create(path: &str, bytes: usize, lifetime: NodeLifetime) -> CommandAction {
+        CommandAction::Write(WriteOp::Create {
+            path: path.into(),
+            data: Some(vec![0; bytes]),
+            acl: vec![AclEntry::open()],
+            lifetime,
+            sequential: false,
+        })
+    }
+
+    fn apply(state: &mut State, command: Command) -> CommandEffect {
+        state.apply_command(&command, &mut Vec::new()).result.unwrap()
+    }
+
+    fn charged(state: &State, account: &str) -> u64 {
+        state.bytes_charged_to(account)
+    }
+
+    /// `eve` has crossed the threshold, and `ann` has only data from before.
+    fn state_under_pressure() -> State {
+        let mut state = State::new();
+        let threshold = CommandAction::SetPressureThreshold(state.memory_bytes() + ROOM);
+        apply(&mut state, Command::of_server(threshold));
+        apply(
+            &mut state,
+            by("ann", None, create("/a", 9_000, NodeLifetime::Persistent)),
+        );
+        apply(
+            &mut state,
+            by("eve", None, create("/e", 5_000, NodeLifetime::Persistent)),
+        );
+        state
+    }
+
+    #[test]
+    fn only_growth_above_the_threshold_is_charged_and_it_survives_a_snapshot() {
+        let state = State::decode(state_under_pressure().encode()).unwrap();
+        assert_eq!(charged(&state, "ann"), 0);
+        assert_eq!(charged(&state, "eve"), state.excess_bytes());
+        assert!((4_000..5_000).contains(&state.excess_bytes()));
+        assert_eq!(
+            state.charged_bytes(&Command::of_server(CommandAction::Checkpoint)),
+            None
+        );
+    }
+
+    #[test]
+    fn sessions_that_come_and_go_neither_cost_nor_earn_anything() {
+        let mut state = state_under_pressure();
+        let before = state.ledger.balances.clone();
+        for _ in 0..3 {
+            let grant = CommandAction::Grant {
+                period_ms: 1_000,
+                secret: [0; 16],
+            };
+            let CommandEffect::Granted(lease) = apply(&mut state, Command::of_server(grant)) else {
+                panic!("no lease");
+            };
+            apply(
+                &mut state,
+                by("eve", Some(lease), create("/x", 100, NodeLifetime::Ephemeral)),
+            );
+            assert_ne!(state.ledger.balances, before);
+            apply(&mut state, Command::of_server(CommandAction::Expire { lease, term: 0 }));
+        }
+        assert_eq!(state.ledger.balances, before);
+    }
+
+    #[test]
+    fn the_server_can_write_at_the_cost_of_an_account() {
+        let mut state = state_under_pressure();
+        let command = Command::of_server_for("ann", create("/b", 1_000, NodeLifetime::Persistent));
+        assert_eq!(describe_client(&command.identities), ["", "", ""]);
+        apply(&mut state, command);
+        assert!(charged(&state, "ann") > 1_000);
+    }
+
+    #[test]
+    fn the_ledger_starts_over_when_the_pressure_ends() {
+        let mut state = state_under_pressure();
+        let delete = WriteOp::Delete {
+            path: "/a".into(),
+            version: -1,
+        };
+        apply(&mut state, by("ann", None, CommandAction::Write(delete)));
+        apply(
+            &mut state,
+            by("bob", None, create("/b", 9_000, NodeLifetime::Persistent)),
+        );
+        assert_eq!(charged(&state, "eve"), 0);
+        assert_eq!(charged(&state, "bob"), state.excess_bytes());
+    }
+}

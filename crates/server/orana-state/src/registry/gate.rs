@@ -1,0 +1,172 @@
+//! The readiness gate keeps a new process out of all lists until it is ready.
+//!
+//! The command that registers an instance also puts it on hold, so no client ever sees it early. The hold is a field of
+//! the instance's [setting](crate::setting::InstanceSetting). The leader probes the instance and removes the hold.
+//!
+//! ```text
+//!  system part: readiness-gates / NAMESPACE / "*" or "/services/shop"            GatePolicy
+//!               departures / NAMESPACE / "/services/shop 10.0.0.1:8080"          Departure
+//! ```
+//!
+//! Most protocols do not identify a process, so a registration counts as a new one only if nothing suggests otherwise.
+
+mod follow;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use orana_core::{NamespaceId, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::records::area::Area;
+use crate::records::record::Record;
+use crate::registry::setting::{InstanceKey, StoredSetting};
+use crate::registry::suspect::ServiceDirectory;
+use crate::state::State;
+
+/// In place of a directory: the policy of all services in the namespace.
+pub const WHOLE_NAMESPACE: &str = "*";
+
+/// A process that registers this soon after it deregistered has only refreshed its config. Spring does that with both
+/// Eureka and Nacos, and a JVM takes longer to restart.
+pub const REFRESH_WINDOW: Duration = Duration::from_secs(5);
+/// How long a process that vanished without deregistering is expected back.
+pub const RECONNECT_WINDOW: Duration = Duration::from_hours(1);
+
+/// The policy of a service or a namespace. The state machine reads it, so changing it needs a new log format.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GatePolicy {
+    /// False exempts a service from the policy of its namespace.
+    pub is_enabled: bool,
+    /// `None` if only `delay` opens the gate.
+    pub probe: Option<GateProbe>,
+    /// How long an instance is held if no probe can tell whether it is ready.
+    pub delay: Duration,
+    /// How long an instance is held although its probe fails.
+    pub max_wait: Duration,
+    /// Instances are released early to keep this share of the serving and held instances serving, and at least one.
+    pub min_serving_percent: u8,
+}
+
+/// Where the readiness endpoint is. A field that is `None` follows from the instance's registration.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GateProbe {
+    /// A port on the instance's host.
+    pub port: Option<u16>,
+    /// An absolute path.
+    pub path: Option<String>,
+}
+
+impl Record for GatePolicy {
+    const AREA: Area = Area::ReadinessGates;
+    const VERSION: u8 = 1;
+}
+
+/// Keeps one instance out of the lists. Stored by position.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hold {
+    /// When the process registered.
+    pub since: Timestamp,
+    /// The key of the policy in [`Area::ReadinessGates`]: a namespace, and a directory or [`WHOLE_NAMESPACE`].
+    pub policy: [String; 2],
+    /// Names the instances that can stand in for it: those with its Dubbo version and group, or with its kind, in its
+    /// Nacos cluster.
+    pub peer_group: String,
+    /// What the gate waits for.
+    pub reason: HoldReason,
+}
+
+/// What the gate waits for. Stored by position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HoldReason {
+    /// The first probe has not finished.
+    FirstProbe,
+    /// The probe fails.
+    NotReady,
+    /// The delay, because there is no probe or its result says nothing about readiness.
+    Delay,
+}
+
+/// The latest registration that has ended at an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Departure {
+    /// Whether the client deregistered, as opposed to losing its connection or lease.
+    is_deliberate: bool,
+    /// The start time that the process reported, as Dubbo does.
+    started_at: Option<Timestamp>,
+}
+
+impl Record for Departure {
+    const AREA: Area = Area::Departures;
+    const VERSION: u8 = 1;
+}
+
+/// Whether an arriving registration belongs to the process that left its address `elapsed` ago.
+fn is_same_process(departure: Departure, elapsed: Duration, started_at: Option<Timestamp>) -> bool {
+    match (departure.started_at, started_at) {
+        (Some(previous), Some(current)) => previous == current,
+        _ if departure.is_deliberate => elapsed <= REFRESH_WINDOW,
+        _ => elapsed <= RECONNECT_WINDOW,
+    }
+}
+
+/// Whether `serving` instances are enough to keep `held` others waiting.
+fn can_hold(serving: usize, held: usize, min_serving_percent: u8) -> bool {
+    serving > 0 && serving * 100 >= (serving + held) * usize::from(min_serving_percent)
+}
+
+impl Hold {
+    /// The policy that caused the hold; `None` if it has been deleted or disabled since.
+    pub fn policy(&self, state: &State) -> Option<GatePolicy> {
+        let [namespace, directory] = &self.policy;
+        let stored = GatePolicy::load(state, &[namespace, directory]).ok()??;
+        Some(stored.value).filter(|policy| policy.is_enabled)
+    }
+}
+
+impl State {
+    /// Whether a readiness gate has ever been set. Without one, the gate costs one lookup per command.
+    pub fn has_gates(&self) -> bool {
+        self.system_node(&[Area::ReadinessGates.name()]).is_some()
+    }
+
+    /// The instances that are on hold.
+    pub fn holds(&self) -> Vec<(ServiceDirectory, InstanceKey, Hold)> {
+        if !self.has_gates() {
+            return Vec::new();
+        }
+        let mut holds = Vec::new();
+        for directory in self.directories_with_settings() {
+            let of_directory = self.holds_in(&directory).into_iter();
+            holds.extend(of_directory.map(|(instance, hold)| (directory.clone(), instance, hold)));
+        }
+        holds
+    }
+
+    fn holds_in(&self, directory: &ServiceDirectory) -> Vec<(InstanceKey, Hold)> {
+        let hold_of = |stored: StoredSetting| {
+            // A setting whose instance is gone keeps its hold only in case the client reconnects.
+            let setting = stored.setting.filter(|setting| setting.vacant_since.is_none())?;
+            Some((stored.instance, setting.hold?))
+        };
+        self.settings(directory).filter_map(hold_of).collect()
+    }
+
+    /// The most specific policy, with its key: that of the service, of the application that provides it, or of the
+    /// namespace. A policy that cannot be read gates nothing.
+    fn gate_policy(&self, directory: &ServiceDirectory, application: &str) -> Option<([String; 2], GatePolicy)> {
+        let namespace = NamespaceId::owner_of(&directory.namespace);
+        let of_application = format!("/services/{application}");
+        let keys = [
+            [&*directory.namespace, &*directory.path],
+            [namespace, &of_application],
+            [namespace, WHOLE_NAMESPACE],
+        ];
+        let key = keys
+            .into_iter()
+            .find(|key| self.record(Area::ReadinessGates, key).is_some())?;
+        let policy = GatePolicy::load(self, &key).ok()??.value;
+        policy.is_enabled.then(|| (key.map(str::to_owned), policy))
+    }
+}

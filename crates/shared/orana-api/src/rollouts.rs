@@ -1,0 +1,406 @@
+//! Staged rollouts: a config change that reaches one instance, then a percentage, then all, and is rolled back if the
+//! instances that have it fail their health checks.
+
+use std::time::Duration;
+
+use orana_core::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::changes::ChangeResult;
+use crate::configs::{ConfigName, ConfigPath};
+use crate::{Message, TimeSpan, Written};
+
+/// The default of [`RolloutPolicy::percent`].
+pub const DEFAULT_PERCENT: u8 = 25;
+/// The default of [`RolloutPolicy::bake`].
+pub const DEFAULT_BAKE: TimeSpan = TimeSpan(Duration::from_mins(5));
+
+/// How a rollout proceeds. An absent field has the value of the namespace's policy, or else its default.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RolloutPolicy {
+    /// The share of the instances in the second stage, from 1 to 99. The default is 25.
+    pub percent: Option<u8>,
+    /// How long each stage is watched, from 5 seconds to 24 hours. The default is 5 minutes.
+    pub bake: Option<TimeSpan>,
+    /// Advances without a health signal instead of pausing. Failed checks still stop the rollout.
+    pub time_only: Option<bool>,
+    /// Rolls back instead of pausing if canaries fail while there is no baseline, as in the last stage.
+    pub rollback_without_baseline: Option<bool>,
+    /// The port of the health endpoint. The default is the instance's management port, or else its own.
+    pub health_port: Option<u16>,
+    /// The path of the health endpoint. The default follows from the registration, and is usually `/actuator/health`.
+    pub health_path: Option<String>,
+    /// A PromQL query as a second signal. It runs for the canaries and for the baseline, with `$hosts` replaced by a
+    /// regular expression for their IP addresses. Only an account that may read all namespaces can set it.
+    pub query: Option<String>,
+    /// The query fails if any of its values is above this one. The default is 0.
+    pub query_max: Option<f64>,
+}
+
+impl RolloutPolicy {
+    /// Fills the absent fields from `defaults`.
+    #[must_use]
+    pub fn or(self, defaults: RolloutPolicy) -> RolloutPolicy {
+        RolloutPolicy {
+            percent: self.percent.or(defaults.percent),
+            bake: self.bake.or(defaults.bake),
+            time_only: self.time_only.or(defaults.time_only),
+            rollback_without_baseline: self.rollback_without_baseline.or(defaults.rollback_without_baseline),
+            health_port: self.health_port.or(defaults.health_port),
+            health_path: self.health_path.or(defaults.health_path),
+            query: self.query.or(defaults.query),
+            query_max: self.query_max.or(defaults.query_max),
+        }
+    }
+
+    /// [`RolloutPolicy::bake`], or its default.
+    pub fn bake_time(&self) -> TimeSpan {
+        self.bake.unwrap_or(DEFAULT_BAKE)
+    }
+}
+
+/// Where a rollout stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RolloutState {
+    /// The current stage is baking.
+    Running,
+    /// It waits for an operator. The canaries keep the new content.
+    Paused,
+    /// The content was published to all clients.
+    Completed,
+    /// The server returned the canaries to the previous content.
+    RolledBack,
+    /// An operator returned the canaries to the previous content.
+    Aborted,
+    /// Another change of the config ended it.
+    Superseded,
+}
+display_as_name!(RolloutState);
+
+impl RolloutState {
+    /// Whether the canaries have the new content, and the others do not.
+    pub fn is_active(self) -> bool {
+        matches!(self, RolloutState::Running | RolloutState::Paused)
+    }
+
+    /// Whether the canaries were returned to the previous content.
+    pub fn is_taken_back(self) -> bool {
+        matches!(self, RolloutState::RolledBack | RolloutState::Aborted)
+    }
+}
+
+/// The latest rollout of a config.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Rollout {
+    /// Differs from that of the config's other rollouts.
+    pub id: i64,
+    /// The number of the command that last changed it.
+    pub revision: i64,
+    /// The config.
+    pub config: ConfigName,
+    /// Where it stands.
+    pub state: RolloutState,
+    /// Why it is paused, or has ended early.
+    pub cause: Option<Message>,
+    /// When it entered its state, in milliseconds since the Unix epoch.
+    pub since: Timestamp,
+    /// The operator who started it.
+    pub by: String,
+    /// The reason that the operator gave.
+    pub reason: Option<String>,
+    /// Its policy, merged with that of the namespace.
+    pub policy: RolloutPolicy,
+    /// One to three stages. The last one has all instances.
+    pub stages: Vec<RolloutStage>,
+    /// The position of the current stage in `stages`.
+    pub stage: usize,
+    /// The instances whose health is checked: all of them, or a sample of 50.
+    pub instances: Vec<WatchedInstance>,
+    /// The results of the Prometheus query for the canaries, the oldest one first.
+    pub canary_query: Vec<CheckSpan>,
+    /// The same for the baseline.
+    pub baseline_query: Vec<CheckSpan>,
+    /// The first 20 keys that the change adds. After a rollback, Spring's `@ConfigurationProperties` beans keep their
+    /// values until the application restarts.
+    pub added_keys: Vec<String>,
+}
+
+/// One stage of a rollout.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RolloutStage {
+    /// The number of instances that have the new content in this stage.
+    pub instances: usize,
+    /// When its bake time started, in milliseconds since the Unix epoch; `null` before that.
+    pub started_at: Option<Timestamp>,
+}
+
+/// The processes that listen to the config from one IP address. They always get the same version.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct WatchedInstance {
+    /// The IP address that they report.
+    pub host: String,
+    /// When it got the new content, in milliseconds since the Unix epoch; `null` while it is part of the baseline.
+    pub canary_since: Option<Timestamp>,
+    /// Whether it was passing when the current stage started, or has passed a check since.
+    pub was_healthy: bool,
+    /// Its latest 12 results that differ from the previous one, the oldest one first.
+    pub checks: Vec<CheckSpan>,
+}
+
+/// A run of checks with the same result. It ends when the next one starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct CheckSpan {
+    /// The first check, in milliseconds since the Unix epoch.
+    pub since: Timestamp,
+    /// What the checks found.
+    pub result: CheckResult,
+}
+
+/// What one check found. Only `passed` means healthy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum CheckResult {
+    /// The health endpoint returned a 2xx status, or the query is within its limit.
+    Passed,
+    /// The health endpoint returned a 5xx status, or the query is above its limit.
+    Failed,
+    /// The health endpoint accepted the connection but did not respond. This counts as a failure.
+    TimedOut,
+    /// The health endpoint returned another status, such as 404 or 401, or the query has no data.
+    Inconclusive,
+    /// No instance with a plaintext HTTP port is registered at the address.
+    NoEndpoint,
+    /// The address is outside `health-check-networks`.
+    NotAllowed,
+    /// The server cannot connect to the health endpoint, or to Prometheus.
+    Unreachable,
+    /// A listener at the address reports that it cannot use its content. This counts as a failure.
+    Rejected,
+    /// The canary has not fetched the new content.
+    NotDelivered,
+    /// Nothing at the address listens to the config anymore.
+    Gone,
+}
+display_as_name!(CheckResult);
+
+impl CheckResult {
+    /// Whether the check shows that the instance does not work.
+    pub fn is_failure(self) -> bool {
+        matches!(
+            self,
+            CheckResult::Failed | CheckResult::TimedOut | CheckResult::Rejected
+        )
+    }
+}
+
+impl WatchedInstance {
+    /// The result of its latest check.
+    pub fn latest(&self) -> Option<CheckResult> {
+        self.checks.last().map(|span| span.result)
+    }
+}
+
+impl Rollout {
+    /// When the bake time of the current stage ends; `None` unless the rollout is running.
+    pub fn bake_ends_at(&self) -> Option<Timestamp> {
+        let started_at = self.stages.get(self.stage)?.started_at?;
+        (self.state == RolloutState::Running).then(|| started_at + self.policy.bake_time().0)
+    }
+}
+
+/// Starts a staged rollout. If no listener can be staged, the content is published at once.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct StartRollout {
+    /// The config.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// The new content.
+    pub content: String,
+    /// Such as `text`, `yaml`, `json` or `properties`.
+    pub format: Option<String>,
+    /// For people.
+    pub description: Option<String>,
+    /// Tags, with commas between them.
+    pub tags: Option<String>,
+    /// The application that it belongs to.
+    pub application: Option<String>,
+    /// The `etag` of the content that this one replaces, or `*` for any.
+    pub if_match: Option<String>,
+    /// `*` if the config must be new.
+    pub if_none_match: Option<String>,
+    /// How the rollout proceeds.
+    #[serde(default)]
+    pub policy: RolloutPolicy,
+    /// Accepts a Dubbo rule even if it is invalid.
+    #[serde(default)]
+    pub force: bool,
+    /// Only shows the stages and the warnings. It sends no probes.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(
+    StartRollout => StartedRollout, POST "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json,
+    path(config), dry_run(dry_run)
+);
+
+/// The result of [`StartRollout`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct StartedRollout {
+    /// The diff and the warnings, including the listeners that cannot be staged. It has an `id` only if the content
+    /// was published at once.
+    pub change: ChangeResult,
+    /// `null` if there is nothing to stage.
+    pub rollout: Option<Rollout>,
+}
+
+/// Shows the latest rollout of a config.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct GetRollout {
+    /// The config.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// Also returns the new content and its diff.
+    #[serde(default)]
+    pub content: bool,
+}
+endpoint!(GetRollout => RolloutDetails, GET "/v1/configs/{namespace}/{group}/{data_id}/rollout", Query, path(config));
+
+/// A rollout with its change.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RolloutDetails {
+    /// The rollout.
+    #[serde(flatten)]
+    pub rollout: Rollout,
+    /// The new content, if it was requested and the history still has it. Viewers see no secrets.
+    pub content: Option<String>,
+    /// Likewise, its unified diff from the content that the config had when the rollout started.
+    pub diff: Option<String>,
+}
+
+/// What an operator can do to a rollout.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum RolloutAction {
+    /// Stops advancing. Failing canaries are still rolled back.
+    #[default]
+    Pause,
+    /// Replaces the canaries that are gone, and starts the bake time of the current stage again.
+    Resume,
+    /// Skips the rest of the current stage.
+    Advance,
+    /// Publishes the content to all clients.
+    Promote,
+    /// Returns the canaries to the previous content.
+    Abort,
+}
+display_as_name!(RolloutAction);
+
+/// Changes a rollout that is running or paused.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ChangeRollout {
+    /// The config.
+    #[serde(skip)]
+    pub config: ConfigPath,
+    /// What to do.
+    pub action: RolloutAction,
+    /// The request fails unless the rollout has this `id`.
+    pub id: Option<i64>,
+    /// From now on, the rollout advances without a health signal.
+    #[serde(default)]
+    pub time_only: bool,
+    /// For the audit log.
+    pub reason: Option<String>,
+}
+endpoint!(ChangeRollout => Rollout, PATCH "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json, path(config));
+
+/// Lists the rollouts that are in progress or have ended in the past week.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListRollouts {
+    /// Only this namespace; all if absent.
+    pub namespace: Option<String>,
+}
+endpoint!(ListRollouts => RolloutList, GET "/v1/rollouts", Query);
+
+/// The latest rollout of each config.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RolloutList {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// At most 1,000, without their instances. Those in progress come first, and then the newest one.
+    pub rollouts: Vec<Rollout>,
+}
+
+/// Lists the namespaces in which the console and the CLI use a rollout by default.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListRolloutPolicies {}
+endpoint!(ListRolloutPolicies => RolloutPolicyList, GET "/v1/rollout-policies", Query);
+
+/// The default policies.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RolloutPolicyList {
+    /// The number of the latest command that the member has applied.
+    pub revision: i64,
+    /// Sorted by namespace.
+    pub policies: Vec<NamespaceRolloutPolicy>,
+}
+
+/// The default policy of a namespace.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct NamespaceRolloutPolicy {
+    /// The ID of the namespace.
+    pub namespace: String,
+    /// Its policy.
+    pub policy: RolloutPolicy,
+}
+
+/// Makes a rollout the default for the console and the CLI. Other clients still publish directly.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct SetRolloutPolicy {
+    /// The ID of the namespace.
+    #[serde(skip)]
+    pub namespace: String,
+    /// Replaces the whole policy.
+    #[serde(default)]
+    pub policy: RolloutPolicy,
+}
+endpoint!(SetRolloutPolicy => Written, PUT "/v1/rollout-policies/{namespace}", Json, path(namespace));
+
+/// Deletes the default policy of a namespace. Rollouts in progress keep theirs.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct DeleteRolloutPolicy {
+    /// The ID of the namespace.
+    #[serde(skip)]
+    pub namespace: String,
+}
+endpoint!(DeleteRolloutPolicy => Written, DELETE "/v1/rollout-policies/{namespace}", Query, path(namespace));

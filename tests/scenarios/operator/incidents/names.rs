@@ -1,0 +1,239 @@
+//! Clients that ask for the wrong name, or miss a change.
+
+use anyhow::{Result, ensure};
+use orana_api::clients::{ConnectionMatch, GetClient};
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
+use orana_tests::clients::protocol_clients::ProtocolClients;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
+use serde_json::json;
+
+use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, wait_for_problems};
+
+fn failure(result: Result<String>) -> String {
+    result.map_or_else(|error| error.to_string(), |output| format!("success: {output}"))
+}
+
+#[tier(basic)]
+fn each_wrong_name_is_one_problem_and_optional_names_are_none() {
+    run_scenario("incident-names", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let [first, second, third] = [cluster.ports[0], cluster.ports[1], cluster.ports[2]];
+        let (operator, api) = (ProtocolClients::new(first)?, AdminClient::new(first.http));
+        publish(&operator, "pay.yaml", CONTENT)?;
+        publish(&operator, "test/DEFAULT_GROUP/pay-prod.yaml", CONTENT)?;
+
+        let pay = SpringProcess::start(second, "pay", "127.0.1.1")?;
+        pay.listen("pay", "")?;
+        pay.listen("pay.yaml", CONTENT)?;
+        pay.listen("pay-prod.yaml", "")?;
+        let other_pay = SpringProcess::start(third, "pay", "127.0.1.2")?;
+        other_pay.listen("pay", "")?;
+        other_pay.listen("pay.yml", "")?;
+        let stock = SpringProcess::start(third, "providers:org.example.Stock:1.0:", "127.0.1.3")?;
+        stock.subscribe("pay")?;
+        let _invoice = SpringProcess::start(third, "test/DEFAULT_GROUP/invoice", "127.0.1.4")?;
+        let carts = [(second, "127.0.2.1"), (third, "127.0.2.2")].map(|(ports, host)| {
+            let cart = SpringProcess::start(ports, "cart", host)?;
+            for name in [
+                "public/SHOP/pay",
+                "invoice",
+                "providers:org.example.Stock:2.0:",
+                "providers:org.example.Stock",
+            ] {
+                cart.subscribe(name)?;
+            }
+            anyhow::Ok(cart)
+        });
+        let _carts = carts.into_iter().collect::<Result<Vec<_>>>()?;
+
+        wait_for_problems(
+            &operator,
+            &[
+                "cart cannot find pay@SHOP@public; `pay` is requested in group `SHOP`, but exists in `DEFAULT_GROUP`",
+                "`invoice` is requested in namespace `public`, but exists in `test`",
+                "is requested with version `2.0`, but provided with `1.0`",
+                "pay cannot find the config pay.yml; `pay.yml` does not exist, but `pay.yaml` does",
+            ],
+        )?;
+        eventually(TIMEOUT, || {
+            let counts = Vec::from_iter(super::problems(&operator)?.iter().filter_map(|problem| problem.count));
+            ensure!(counts == [2, 2, 2, 1], "{counts:?}");
+            Ok(())
+        })?;
+        ensure_shows(
+            second,
+            "/",
+            &["cart cannot find pay", "<code>SHOP</code>", "Config not found"],
+        )?;
+
+        let details = operator.operate(&GetClient {
+            id: "127.0.1.2".to_owned(),
+            ..GetClient::default()
+        })?;
+        let evidence = Vec::from_iter(details.connections.iter().map(|one| one.matched_by));
+        ensure!(
+            evidence == [ConnectionMatch::Name, ConnectionMatch::Host],
+            "{details:#?}"
+        );
+        ensure!(details.siblings == 1 && details.problems.len() == 1, "{details:#?}");
+        ensure!(details.differences[0].own == ["pay.yml"], "{details:#?}");
+        ensure_shows(
+            first,
+            "/clients/pay@127.0.1.2",
+            &["pay at 127.0.1.2", "Host (inferred)", "Differences"],
+        )?;
+        let healthy = api.command("client get pay@127.0.1.1")?;
+        ensure!(
+            healthy.contains("hint: `pay-prod.yaml`") && !healthy.contains("problem:"),
+            "{healthy}"
+        );
+        ensure_fields(
+            &api.get("search?q=pay.yml")?["hits"],
+            json!([{"kind": "client", "detail": "pay@127.0.1.2"}]),
+        )?;
+
+        ensure!(
+            api.command("explain pay")?
+                .contains("2 of 2 instances of `pay` are serving")
+        );
+        ensure!(api.command("explain pay.yaml")?.contains("pay@127.0.1.1"));
+        let wrong_group = failure(api.command("explain pay --client cart"));
+        ensure!(
+            wrong_group.contains("group `SHOP`") && wrong_group.contains("status: 3"),
+            "{wrong_group}"
+        );
+        let no_request = failure(api.command("explain pay.yaml --client cart"));
+        ensure!(no_request.contains("does not subscribe or listen"), "{no_request}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_dubbo_consumer_without_a_provider_has_one_problem_that_names_the_version() {
+    run_scenario("incident-dubbo-version", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[("max-session-timeout", "10m")])?;
+        let operator = ProtocolClients::new(cluster.ports[0])?;
+        let mut provider = RawClient::connect(cluster.ports[0].zookeeper, 600_000)?;
+        let path = registration_path("org.example.Stock", "127.0.1.1:20880", "application=stock&version=1.0");
+        register_all(&mut provider, &[path])?;
+        let mut consumer = RawClient::connect(cluster.ports[0].zookeeper, 600_000)?;
+        let url = "consumer://127.0.2.1/org.example.Stock?application=cart&category=consumers&version=2.0";
+        let path = format!(
+            "/dubbo/org.example.Stock/consumers/{}",
+            orana_core::percent::encode(url)
+        );
+        register_all(&mut consumer, &[path])?;
+
+        let expected = "has no instances (consumers: 1); `org.example.Stock` is requested with version `2.0`";
+        wait_for_problems(&operator, &[expected])?;
+
+        // Version 2.0 never had a provider, so the last one did not leave it.
+        provider.call(&orana_wire::zookeeper::ClientRequest::CloseSession)?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        eventually(TIMEOUT, || {
+            let events = api.get("instance-events?subject=org.example.Stock")?;
+            ensure_fields(
+                &events["entries"],
+                json!([{"event": "closed", "service_id": "org.example.Stock:1.0:"}]),
+            )
+        })?;
+        ensure_fields(
+            &api.get("services/org.example.Stock:2.0:")?,
+            json!({"last_departure": null}),
+        )?;
+        wait_for_problems(&operator, &["org.example.Stock:2.0: has no instances"]).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_hint_names_nothing_outside_the_scopes_of_its_viewer() {
+    run_scenario("incident-hint-scopes", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let _pay = SpringProcess::start(ports, "prod/DEFAULT_GROUP/pay", "127.0.1.1")?;
+        let cart = SpringProcess::start(ports, "dev/DEFAULT_GROUP/cart", "127.0.2.1")?;
+        cart.subscribe("dev/DEFAULT_GROUP/pay")?;
+        let problems = wait_for_problems(&ProtocolClients::new(ports)?, &["but exists in `prod`"])?;
+
+        let admin = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
+        let account = json!({"name": "team", "role": "operator", "scopes": ["namespace:dev"]});
+        let team = admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", account)?["token"]);
+        let paths = [
+            "overview",
+            "clients/cart",
+            "explanation?name=pay&namespace=dev",
+            "timeline",
+            "prometheus/services",
+        ];
+        for path in paths {
+            ensure!(admin.get(path)?.to_string().contains("prod"), "{path}");
+            let response = team.get(path)?.to_string();
+            ensure!(!response.contains("prod"), "{path}: {response}");
+        }
+        team.expect(404, &format!("PUT /v1/problems/{}/mute", problems[0].id), "{}")?;
+        team.expect(403, "GET /v1/webhooks", "").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_listener_that_misses_a_change_is_behind_on_every_page_and_then_stale() {
+    run_scenario("incident-stale", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let (operator, api) = (ProtocolClients::new(ports)?, AdminClient::new(ports.http));
+        publish(&operator, "pay.yaml", CONTENT)?;
+        let pay = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+        pay.listen("pay.yaml", CONTENT)?;
+        publish(&operator, "pay.yaml", "size: 60")?;
+
+        ensure!(api.command("client get pay")?.contains("behind"));
+        let listeners = api.get("configs/public/DEFAULT_GROUP/pay.yaml/listeners")?;
+        ensure_fields(&listeners["listeners"], json!([{"current": false}]))?;
+        wait_for_problems(&operator, &["pay has not received a change of pay.yaml"])?;
+        let series = r#"orana_stale_clients{orana_namespace="public",orana_application="pay"} 1"#;
+        ensure_shows(ports, "/v1/prometheus/services", &[series])?;
+        ensure!(
+            api.command("event list pay.yaml")?
+                .contains("0 of 1 within 0 ms; 1 late: 127.0.0.1")
+        );
+
+        pay.listen("pay.yaml", "size: 60")?;
+        wait_for_problems(&operator, &[]).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn weights_of_operators_reach_the_metadata_of_all_instances() {
+    run_scenario("incident-weights", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let _pay = [
+            SpringProcess::start(ports, "pay", "127.0.1.1")?,
+            SpringProcess::start(ports, "pay", "127.0.1.2")?,
+        ];
+        let weights = || -> Result<String> {
+            let instances = [ports.nacos_list("pay")?, ports.eureka_list("pay")?].concat();
+            Ok(String::from_iter(
+                instances.iter().map(|one| one["metadata"]["weight"].to_string()),
+            ))
+        };
+        ensure!(weights()? == "null".repeat(4));
+
+        let fields = [
+            ("serviceName", "pay"),
+            ("ip", "127.0.1.2"),
+            ("port", "8080"),
+            ("weight", "0.1"),
+        ];
+        ProtocolClients::new(ports)?.nacos("PUT ns/instance", &fields)?;
+        eventually(TIMEOUT, || {
+            let found = weights()?;
+            ensure!(found == r#""100""10""100""10""#, "{found}");
+            Ok(())
+        })?;
+        ensure_shows(ports, "/services/pay", &["default load balancer splits calls evenly"])
+    });
+}

@@ -1,0 +1,85 @@
+//! One timeline from any member, with deliveries, which outlives a restart.
+
+use anyhow::ensure;
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::protocol_clients::ProtocolClients;
+use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
+
+use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, wait_for_problems};
+
+#[tier(basic)]
+fn the_timeline_has_all_types_of_events_with_the_deliveries_of_all_members() {
+    run_scenario("incident-timeline", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let (operator, api) = (
+            ProtocolClients::new(cluster.ports[0])?,
+            AdminClient::new(cluster.ports[0].http),
+        );
+        let carts = [
+            SpringProcess::start(cluster.ports[1], "cart", "127.0.2.1")?,
+            SpringProcess::start(cluster.ports[2], "cart", "127.0.2.2")?,
+        ];
+        carts.iter().try_for_each(|cart| cart.subscribe("pay"))?;
+        let _pay = SpringProcess::start(cluster.ports[0], "pay", "127.0.1.1")?;
+        publish(&operator, "pay.yaml", CONTENT)?;
+        api.command("drain 127.0.2.1:8080")?;
+
+        eventually(TIMEOUT, || {
+            let events = api.command("events")?;
+            let has_line = |texts: &[&str]| events.lines().any(|line| texts.iter().all(|text| line.contains(text)));
+            ensure!(
+                has_line(&["registered: provider 127.0.1.1:8080 of pay", "2 of 2 within"]),
+                "{events}"
+            );
+            ensure!(
+                has_line(&["config", "write: pay.yaml"]) && has_line(&["drain: 127.0.2.1:8080"]),
+                "{events}"
+            );
+            ensure!(has_line(&["cluster", "was elected leader"]), "{events}");
+            Ok(())
+        })?;
+        for (filter, lines) in [
+            ("--type config", 1),
+            ("127.0.1.1", 1),
+            ("--until 1h", 0),
+            ("--problems pay", 0),
+        ] {
+            let events = api.command(&format!("event list {filter}"))?;
+            ensure!(events.lines().count() == 1 + lines, "{filter}: {events}");
+        }
+        ensure_shows(
+            cluster.ports[2],
+            "/events",
+            &["2 of 2 subscribers notified within", "data-seconds"],
+        )
+    });
+}
+
+#[tier(quick)]
+fn after_a_crash_of_the_server_its_clients_are_not_the_only_suspects() {
+    run_scenario("incident-server-crash", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let (operator, api) = (
+            ProtocolClients::new(cluster.ports[0])?,
+            AdminClient::new(cluster.ports[0].http),
+        );
+        let _pay = SpringProcess::start(cluster.ports[0], "pay", "127.0.1.1")?;
+        ensure!(api.command("events")?.contains("registered"));
+
+        cluster.members.server(0).kill()?;
+        cluster.members.server(0).restart()?;
+        wait_for_problems(&operator, &["restarted after a crash at about the same time"])?;
+
+        cluster.members.server(0).terminate()?;
+        cluster.members.server(0).restart()?;
+        let events = api.command("events")?;
+        let count = |text: &str| events.matches(text).count();
+        ensure!(
+            [count("registered"), count("unclean shutdown"), count("shut down")] == [1; 3],
+            "{events}"
+        );
+        Ok(())
+    });
+}

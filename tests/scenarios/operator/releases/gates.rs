@@ -1,0 +1,111 @@
+//! The readiness gate and `orana instance wait`.
+
+use std::thread;
+
+use anyhow::{Result, ensure};
+use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
+use orana_tests::{run_scenario, tier};
+use orana_wire::nacos::naming::RegisterOp;
+
+use super::{HANGS, Pod, SERVICE, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
+
+/// The lengths of the lists that Nacos, Eureka and `/v1` clients get must all be `expected`.
+fn ensure_listed(ports: ProtocolPorts, expected: usize) -> Result<()> {
+    let lists = [
+        ports.nacos_list(SERVICE)?,
+        ports.eureka_list(SERVICE)?,
+        ports.http_list(SERVICE)?,
+    ];
+    ensure!(
+        lists.iter().all(|list| list.len() == expected),
+        "expected {expected} instances: {lists:?}"
+    );
+    Ok(())
+}
+
+#[tier(basic)]
+fn a_new_process_is_listed_once_it_is_ready_and_stays_listed_when_it_registers_again() {
+    run_scenario("gate", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, SETTINGS)?;
+        let (ports, cli) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        ensure_fails(
+            cli.command("gate set order --delay 10m --max-wait 1m"),
+            &["settings.delay"],
+        )?;
+        cli.command("gate set order")?;
+        let _first = Pod::start(ports, 1, 200)?;
+        let _hanging = Pod::start(ports, 2, HANGS)?;
+        let new = Pod::start(ports, 3, 503)?;
+
+        let wait = format!("instance wait {}", new.address);
+        eventually(TIMEOUT, || {
+            ensure_fails(
+                cli.command(&format!("{wait} --timeout 1s")),
+                &["its readiness probe fails"],
+            )
+        })?;
+        ensure_listed(ports, 1)?;
+        ensure_has(&cli.command("gates")?, &[SERVICE, &new.address.to_string()])?;
+        ensure_shows(ports, "/gates", &[&new.address.to_string()])?;
+        ensure_shows(
+            ports,
+            &format!("/instances/order/{}", new.address),
+            &["Starting", "waiting for its readiness probe"],
+        )?;
+        ensure_has(&cli.command("instance list order")?, &["starting"])?;
+
+        // The lists that this test has read make it a consumer, which has to read them again.
+        new.answer_with(200);
+        thread::scope(|scope| {
+            let waiting = scope.spawn(|| cli.command(&wait));
+            eventually(TIMEOUT, || ensure_listed(ports, 2))?;
+            while !waiting.is_finished() {
+                ensure_listed(ports, 2)?;
+            }
+            ensure_has(&waiting.join().expect("no panic")?, &["is serving"])
+        })?;
+
+        new.answer_with(503);
+        new.send(RegisterOp::DeregisterInstance)?;
+        new.send(RegisterOp::RegisterInstance)?;
+        eventually(TIMEOUT, || ensure_listed(ports, 2))?;
+        cli.command("gate delete order")?;
+        eventually(TIMEOUT, || ensure_listed(ports, 3))?;
+        ensure_fails(cli.command("gate delete order"), &["has no readiness gate"])
+    });
+}
+
+#[tier(basic)]
+fn the_gate_fails_open() {
+    run_scenario("gate-open", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, SETTINGS)?;
+        let (ports, cli) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        let (status, page) = submit(ports, "/gates/set", "do=confirm&mode=probe&delay=1s&max_wait=3s")?;
+        ensure!(status == 303, "{status} {page}");
+        let old = [
+            Pod::start(ports, 1, 200)?,
+            Pod::start(ports, 2, 404)?,
+            Pod::start(ports, 3, 503)?,
+        ];
+        eventually(TIMEOUT, || ensure_listed(ports, 3))?;
+
+        cli.command("gate set --max-wait 1h --min-serving-percent 0")?;
+        let new = [
+            Pod::start(ports, 4, 503)?,
+            Pod::start(ports, 5, 503)?,
+            Pod::start(ports, 6, 503)?,
+        ];
+        old.iter()
+            .try_for_each(|pod| pod.send(RegisterOp::DeregisterInstance))?;
+        eventually(TIMEOUT, || ensure_listed(ports, 1))?;
+
+        cli.command(&format!("instance update order {} --enabled true", new[1].address))?;
+        eventually(TIMEOUT, || ensure_listed(ports, 2))?;
+        [1, 2]
+            .into_iter()
+            .try_for_each(|member| cluster.members.terminate(member))?;
+        eventually(TIMEOUT, || ensure_listed(ports, 3))
+    });
+}
