@@ -29,7 +29,7 @@ use crate::benchmark::RunSize;
 
 /// The runs of the complete report.
 const REPORTED_RUNS: [&[&str]; 3] = [
-    &["--phases=cold-start,change,rolling,restart,overload"],
+    &["--phases=cold-start,change,rolling,gated-rolling,rollout,restart,overload"],
     // After a cold start, additional processes would fit into the memory that the allocator has kept.
     &["--phases=memory"],
     &["--phases=failover", "--members=3"],

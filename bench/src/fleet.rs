@@ -1,7 +1,7 @@
 //! `cargo xtask bench fleet`: the resident memory of a running server for each Dubbo provider, through each
 //! protocol.
 //!
-//! It has no peer and no rounds. Each protocol gets a new server and the same providers. The figure is the
+//! It runs once, against Orana only. Each protocol gets a new server and the same providers. The figure is the
 //! growth of the whole process, so it includes sessions, caches and the buffers of the log.
 
 mod protocol;
@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use askama::Template;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
 use self::protocol::{FleetClient, Protocol};
@@ -27,26 +28,26 @@ const SETTLE_TIME: Duration = Duration::from_secs(3);
 /// Processes that start at the same time.
 const CONCURRENT_STARTS: usize = 16;
 
-#[derive(Template)]
+/// The measurements of all protocols. It is displayed as Markdown.
+#[derive(Debug, PartialEq, Serialize, Deserialize, Template)]
 #[template(path = "fleet.md")]
-struct FleetReport {
-    date: String,
-    host: String,
-    providers: String,
-    processes: String,
-    services: String,
+pub(crate) struct ProviderMemory {
+    providers: usize,
+    processes: usize,
+    services: usize,
     rows: Vec<ProtocolMemory>,
 }
 
-/// Kilobytes for each provider.
+/// Kilobytes per provider.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct ProtocolMemory {
-    protocol: &'static str,
+    protocol: String,
     registered: f64,
     listed: f64,
 }
 
-/// Measures all protocols, and returns the report in Markdown.
-pub(crate) async fn run(size: RunSize) -> Result<String> {
+/// Measures each protocol on a new server.
+pub(crate) async fn run(size: RunSize) -> Result<ProviderMemory> {
     let fleet = match size {
         RunSize::Full => Fleet {
             applications: 40,
@@ -65,15 +66,12 @@ pub(crate) async fn run(size: RunSize) -> Result<String> {
         let memory = measure(protocol, fleet).await;
         rows.push(memory.with_context(|| format!("through {}", protocol.name()))?);
     }
-    let report = FleetReport {
-        date: chrono::Utc::now().date_naive().to_string(),
-        host: host::describe()?,
-        providers: grouped_digits(fleet.provider_count()),
-        processes: grouped_digits(fleet.applications * fleet.instances),
-        services: grouped_digits(fleet.applications * fleet.interfaces),
+    Ok(ProviderMemory {
+        providers: fleet.provider_count(),
+        processes: fleet.applications * fleet.instances,
+        services: fleet.applications * fleet.interfaces,
         rows,
-    };
-    Ok(report.render()?)
+    })
 }
 
 async fn measure(protocol: Protocol, fleet: Fleet) -> Result<ProtocolMemory> {
@@ -91,7 +89,7 @@ async fn measure(protocol: Protocol, fleet: Fleet) -> Result<ProtocolMemory> {
 
     let per_provider = |bytes: u64| bytes.saturating_sub(empty) as f64 / fleet.provider_count() as f64 / 1e3;
     Ok(ProtocolMemory {
-        protocol: protocol.name(),
+        protocol: protocol.name().to_owned(),
         registered: per_provider(registered),
         listed: per_provider(listed),
     })

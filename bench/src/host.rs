@@ -5,7 +5,7 @@ use std::{fs, thread};
 
 use anyhow::{Context, Result};
 
-/// The number and the model of the processors.
+/// The number and the model of the CPUs.
 pub(crate) fn describe() -> Result<String> {
     let cores = thread::available_parallelism()?;
     let information = fs::read_to_string("/proc/cpuinfo")?;
@@ -19,7 +19,7 @@ pub(crate) fn cpu_time(processes: &[u32]) -> Result<Duration> {
     let mut ticks = 0;
     for process in processes {
         let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
-        ticks += used_ticks(&stat).with_context(|| format!("no processor time in `{stat}`"))?;
+        ticks += used_ticks(&stat).with_context(|| format!("no CPU time in `{stat}`"))?;
     }
     let ticks_per_second = rustix::param::clock_ticks_per_second();
     Ok(Duration::from_millis(ticks * 1_000 / ticks_per_second))

@@ -63,7 +63,7 @@ struct RunArguments {
 enum BenchCommand {
     /// Simulate thousands of Spring Cloud Alibaba processes: cold start, deployment, restart, failover and overload
     Applications(applications::ApplicationArguments),
-    /// Measure the server's memory per provider through each protocol, and write docs/reference/performance/fleet.md
+    /// Measure the server's memory per provider through each protocol
     Fleet {
         /// Register only a few providers, to check that the benchmark works
         #[arg(long)]
@@ -87,7 +87,11 @@ async fn main() -> Result<()> {
     match arguments.command {
         None => run(arguments.run).await,
         Some(BenchCommand::Applications(arguments)) => applications::run(&arguments).await.map(drop),
-        Some(BenchCommand::Fleet { tiny }) => run_fleet(if tiny { RunSize::Tiny } else { RunSize::Full }).await,
+        Some(BenchCommand::Fleet { tiny }) => {
+            let size = if tiny { RunSize::Tiny } else { RunSize::Full };
+            println!("{}", fleet::run(size).await?);
+            Ok(())
+        }
         Some(BenchCommand::Sites(arguments)) => {
             println!("{}", sites::run(&arguments).await?);
             Ok(())
@@ -104,11 +108,13 @@ async fn run(arguments: RunArguments) -> Result<()> {
     let mut result = RunResult {
         date: chrono::Utc::now().date_naive().to_string(),
         host: host::describe()?,
+        version: product::orana_version()?,
         peers: prepare_upstreams(&benchmarks)?,
         rounds: size.rounds(),
         is_full_size: size == RunSize::Full && !cfg!(debug_assertions),
         benchmarks: Vec::new(),
         applications: Vec::new(),
+        provider_memory: None,
     };
     for benchmark in benchmarks {
         let measured = benchmark.run(size).await;
@@ -120,24 +126,13 @@ async fn run(arguments: RunArguments) -> Result<()> {
     if arguments.name.is_none() {
         result.applications = applications::run_for_report(size).await?;
         write_file(&output, &result.to_json()?)?;
+        result.provider_memory = Some(fleet::run(size).await?);
+        write_file(&output, &result.to_json()?)?;
     }
     println!("{}", report::table(&result)?);
     eprintln!("wrote {}", output.display());
     if is_complete(&result) && env::var_os("ORANA_BIN").is_none() {
         publish(&result)?;
-    }
-    Ok(())
-}
-
-async fn run_fleet(size: RunSize) -> Result<()> {
-    let report = fleet::run(size).await?;
-    println!("{report}");
-    if size == RunSize::Full && !cfg!(debug_assertions) && env::var_os("ORANA_BIN").is_none() {
-        write_file(
-            &paths::repository().join("docs/reference/performance/fleet.md"),
-            &report,
-        )?;
-        eprintln!("wrote docs/reference/performance/fleet.md");
     }
     Ok(())
 }
@@ -151,13 +146,13 @@ fn prepare_upstreams(benchmarks: &[&Benchmark]) -> Result<Vec<String>> {
 fn is_complete(result: &RunResult) -> bool {
     let measured = result.benchmarks.iter().map(|benchmark| benchmark.name.as_str());
     let known = benchmark::BENCHMARKS.iter().map(|benchmark| benchmark.name);
-    result.is_full_size && measured.eq(known)
+    result.is_full_size && measured.eq(known) && result.provider_memory.is_some()
 }
 
 fn publish(result: &RunResult) -> Result<()> {
     ensure!(
         is_complete(result),
-        "only a run of all benchmarks, at full size and optimised, is published; run `cargo xtask bench`"
+        "only a run of all benchmarks, at full size and optimized, is published; run `cargo xtask bench`"
     );
     let docs = paths::repository().join("docs/reference");
     write_file(&docs.join("performance/result.json"), &result.to_json()?)?;

@@ -163,6 +163,7 @@ mod tests {
         RunResult {
             date: "2030-01-02".to_owned(),
             host: "4 cores (Example)".to_owned(),
+            version: "1.2.3 (commit abc)".to_owned(),
             peers: vec!["One 1.0".to_owned(), "Other 2.0".to_owned()],
             rounds: 3,
             is_full_size: true,
@@ -173,6 +174,7 @@ mod tests {
                 figures: vec![throughput, latency],
             }],
             applications: Vec::new(),
+            provider_memory: None,
         }
     }
 
@@ -223,7 +225,7 @@ mod tests {
         result.applications.push(serde_json::from_str(run).unwrap());
         let page = page(&result).unwrap();
         assert!(
-            page.contains("|---|---|--:|\n| **restart** | timeouts | 7 |\n\n## Method"),
+            page.contains("|---|---|--:|\n| **restart** | timeouts | 7 |\n\n## Comparison"),
             "{page}"
         );
     }
@@ -234,7 +236,13 @@ mod tests {
         assert_eq!(result, example_result());
         let page = page(&result).unwrap();
         assert!(page.contains(&table(&result).unwrap()), "{page}");
-        for part in ["2030-01-02", "4 cores (Example)", "One 1.0, Other 2.0", "## Method"] {
+        for part in [
+            "2030-01-02",
+            "Orana 1.2.3 (commit abc)",
+            "4 cores (Example)",
+            "One 1.0, Other 2.0",
+            "## Method",
+        ] {
             assert!(page.contains(part), "`{part}` is missing in {page}");
         }
     }

@@ -8,15 +8,18 @@ use anyhow::{Context, Result};
 use serde::{Deserialize, Serialize};
 
 use crate::applications::ApplicationsResult;
+use crate::fleet::ProviderMemory;
 
 /// Everything that a run has measured.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct RunResult {
     /// The day of the run, in UTC.
     pub(crate) date: String,
-    /// The number and the model of the processors.
+    /// The number and the model of the CPUs.
     pub(crate) host: String,
-    /// The names and versions of the peers.
+    /// The version of Orana that was measured, with its commit.
+    pub(crate) version: String,
+    /// The names and versions of the upstream products.
     pub(crate) peers: Vec<String>,
     /// The number of measured rounds for each product.
     pub(crate) rounds: usize,
@@ -24,8 +27,9 @@ pub(crate) struct RunResult {
     pub(crate) is_full_size: bool,
     pub(crate) benchmarks: Vec<BenchmarkResult>,
     /// Empty in a run of selected benchmarks.
-    #[serde(default)]
     pub(crate) applications: Vec<ApplicationsResult>,
+    /// `None` in a run of selected benchmarks.
+    pub(crate) provider_memory: Option<ProviderMemory>,
 }
 
 /// The figures of one benchmark.

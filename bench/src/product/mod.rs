@@ -55,6 +55,18 @@ impl Upstream {
     }
 }
 
+/// The version of the measured binary. The commit is known only for this repository's own build.
+pub(crate) fn orana_version() -> Result<String> {
+    let version = version_in(&output_of(Command::new(paths::orana_binary()?).arg("--version"))?)?;
+    if std::env::var_os("ORANA_BIN").is_some() {
+        return Ok(format!("{version} (unknown commit)"));
+    }
+    let mut git = Command::new("git");
+    git.args(["describe", "--always", "--dirty"]);
+    let commit = output_of(git.current_dir(paths::repository()))?;
+    Ok(format!("{version} (commit {})", commit.trim()))
+}
+
 /// `orana server` with its defaults, apart from the ports. The caller adds the option `--nacos`.
 fn orana_command(zookeeper_address: SocketAddr) -> Result<Command> {
     let mut command = Command::new(paths::orana_binary()?);

@@ -57,7 +57,7 @@ impl InstanceSet {
         let mut health_flags = values(hosts, br#""healthy":"#);
         let mut ips = Vec::new();
         for value in values(hosts, br#""ip":""#) {
-            let ip: Ipv4Addr = until_quote(value).context("an address is cut off")?.parse()?;
+            let ip: Ipv4Addr = until_quote(value).context("an address is truncated")?.parse()?;
             let health = health_flags.next().context("an instance has no field `healthy`")?;
             if health.starts_with(b"true") {
                 ips.push(ip);
