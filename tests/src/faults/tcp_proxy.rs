@@ -14,8 +14,6 @@ use anyhow::Result;
 const CHUNK_BYTES: usize = 64 << 10;
 /// The pieces on their way in one direction. The sender waits while there are that many.
 const MAX_DELAYED_CHUNKS: usize = 256;
-/// How often a stalled connection checks whether it may continue.
-const STALL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A proxy with a listening port. Dropping it closes all its connections.
 #[derive(Debug)]
@@ -30,7 +28,6 @@ pub struct TcpProxy {
 struct CableState {
     connected: bool,
     ended: bool,
-    stalled: bool,
     /// In each direction.
     delay: Duration,
     connections: Vec<(TcpStream, TcpStream)>,
@@ -49,7 +46,6 @@ impl TcpProxy {
         let state = Arc::new(Mutex::new(CableState {
             connected: true,
             ended: false,
-            stalled: false,
             delay: Duration::ZERO,
             connections: Vec::new(),
         }));
@@ -73,23 +69,16 @@ impl TcpProxy {
     pub fn cut(&self) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.connected = false;
-        state.stalled = false;
         for (client, server) in state.connections.drain(..) {
             hang_up(&client);
             hang_up(&server);
         }
     }
 
-    /// Forwards nothing until [`TcpProxy::restore`], and closes nothing: a network that drops all packets.
-    pub fn stall(&self) {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner).stalled = true;
-    }
-
     /// Accepts connections and forwards data again.
     pub fn restore(&self) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.connected = true;
-        state.stalled = false;
     }
 
     /// All later data takes this time in each direction.
@@ -167,16 +156,8 @@ fn copy(from: TcpStream, mut to: TcpStream, shared: &Arc<Mutex<CableState>>) -> 
 }
 
 fn wait_until_due(shared: &Mutex<CableState>, read_at: Instant) {
-    loop {
-        let state = shared.lock().unwrap_or_else(PoisonError::into_inner);
-        if !state.stalled {
-            let remaining = state.delay.saturating_sub(read_at.elapsed());
-            drop(state);
-            return thread::sleep(remaining);
-        }
-        drop(state);
-        thread::sleep(STALL_INTERVAL);
-    }
+    let delay = shared.lock().unwrap_or_else(PoisonError::into_inner).delay;
+    thread::sleep(delay.saturating_sub(read_at.elapsed()));
 }
 
 fn hang_up(stream: &TcpStream) {

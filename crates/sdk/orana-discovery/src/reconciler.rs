@@ -243,8 +243,7 @@ impl Reconciler {
             let Some(item) = self.items.get_mut(&id) else { continue };
             item.due = None;
             if item.running.is_some() {
-                // The end of the running step decides what follows. Only a watch of an old session is
-                // not waited for.
+                // Wait for the running step to finish, unless it is a watch from an old session.
                 match item.kind {
                     ItemKind::Watch if item.running.is_some_and(|step| step.epoch != epoch) => {
                         item.running = None;

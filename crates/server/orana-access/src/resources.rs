@@ -244,4 +244,37 @@ mod tests {
             assert_eq!(is_registry_node(path), expected, "{case}");
         }
     }
+
+    #[test]
+    fn shared_directories_and_configs_are_protected_from_the_acls_of_guests() {
+        for (path, is_shared, is_config) in [
+            ("/", true, false),
+            ("/dubbo", true, false),
+            ("/services", true, false),
+            ("/dubbo/config", true, false),
+            ("/dubbo/config/SHOP", true, false),
+            ("/dubbo/mapping", true, false),
+            ("/dubbo/metadata", true, false),
+            ("/dubbo/config/dubbo/shop.tag-router", false, true),
+            ("/dubbo/config/shop/dubbo.properties", false, true),
+            ("/services/shop", false, false),
+            ("/locks", false, false),
+        ] {
+            assert_eq!(is_top_directory(path), is_shared, "{path}");
+            assert_eq!(is_config_node(path), is_config, "{path}");
+        }
+    }
+
+    #[test]
+    fn only_a_provider_needs_write_access_to_its_application_name() {
+        for (category, url, expected) in [
+            ("providers", "dubbo://h:1/a.B?application=shop", Some("shop")),
+            ("providers", "dubbo://h:1/a.B", None),
+            ("consumers", "consumer://h/a.B?application=shop", None),
+            ("configurators", "override://h/a.B?application=shop", None),
+        ] {
+            let application = application_of_provider(&format!("/dubbo/a.B/{category}"), &percent::encode(url));
+            assert_eq!(application.as_deref(), expected, "{url}");
+        }
+    }
 }

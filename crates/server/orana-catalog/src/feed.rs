@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 use crate::config::{ConfigId, ConfigWatches};
 use crate::service::{ServiceSettings, application_directory};
 
-/// Above this size, the queue only says that anything may have changed.
+/// Above this size, the queue stops tracking individual directories and marks all of them as changed.
 const MAX_QUEUED_BYTES: usize = 4 << 20;
 
 #[derive(Default)]
@@ -99,7 +99,7 @@ impl ChangeFeed {
         });
     }
 
-    /// Dubbo 3 says in two kinds of documents which instances provide an interface.
+    /// Dubbo 3 uses two kinds of configs, mappings and metadata documents, to say which instances provide an interface.
     fn mark_described_service(&self, config: &ConfigId) {
         if let Some(interface) = config.mapped_interface() {
             let providers = tree::category_path(tree::DEFAULT_ROOT, &interface, Category::Providers.name());

@@ -53,7 +53,7 @@ impl OfferedEntry {
         self.registration.lease
     }
 
-    /// Its facts with the setting. The metadata of a provider lack what its URL says.
+    /// The record with the operator setting applied. A provider's metadata omits what is already in its URL.
     pub fn record(&self) -> InstanceRecord {
         let mut record = self.registration.record(&self.address);
         record.details = self.registration.details_for_other_sites(&self.address);
@@ -75,8 +75,8 @@ impl PartialEq for OfferedEntry {
 }
 
 impl DirectoryOffer {
-    /// The providers that were registered at this site and serve calls. If none of a service does, those that
-    /// consumers here still have.
+    /// Offers the serving providers that were registered at this site. If a service has none, offers the providers that
+    /// are still listed for local consumers.
     pub fn of(listing: &Listing) -> DirectoryOffer {
         let mut offer = DirectoryOffer::default();
         let is_copyable = check_copy_directory(&listing.directory).is_ok();
@@ -112,8 +112,8 @@ impl DirectoryOffer {
     }
 }
 
-/// The local registrations of an instance that consumers have. An application needs only its best one of each kind,
-/// but one port of a provider can have a URL for each protocol.
+/// The instance's local registrations that are listed for consumers. An application needs only the best registration of
+/// each kind, but a provider can have one URL per protocol on the same port.
 fn listed_registrations(instance: &Instance) -> impl Iterator<Item = &Registration> {
     let all = instance.registrations.iter();
     let local = all.filter(|registration| registration.protocol != Some(ClientProtocol::Site));

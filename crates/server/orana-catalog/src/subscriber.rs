@@ -31,7 +31,7 @@ const MAX_LABEL_BYTES: usize = 100;
 /// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// What a client has said about itself.
+/// The application and version that a client reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientLabel {
     /// The name of its application.
@@ -45,15 +45,15 @@ pub struct ClientLabel {
 pub struct Subscriber {
     /// Its protocol.
     pub protocol: ProtocolKind,
-    /// Its connection. A client that polls uses many connections; it has its port for pushes, or 0.
+    /// The client's address. A polling client uses many connections, so its port is its push port, or 0.
     pub address: SocketAddr,
-    /// What it has said about itself.
+    /// The application and version that the client reports.
     pub label: ClientLabel,
-    /// Its list contains all changes up to this revision; `i64::MAX` if it has the present list.
+    /// The revision up to which the client's list is complete; `i64::MAX` if the list is current.
     pub revision: i64,
     /// The lease that owns its registration as a consumer.
     pub lease: Option<LeaseId>,
-    /// The [`ServiceId::name`] that it follows, unless it reads all versions and groups in the directory.
+    /// The subscribed [`ServiceId::name`]; `None` if the client reads all versions and groups in the directory.
     pub service: Option<Arc<str>>,
     /// The services that it has asked for, if its protocol sends a selector to the server, as `dubbo://` does.
     #[serde(with = "selector_encoding")]
@@ -98,9 +98,9 @@ pub struct ConfigListener {
     pub protocol: ProtocolKind,
     /// Its connection.
     pub address: SocketAddr,
-    /// What it has said about itself.
+    /// The application and version that the client reports.
     pub label: ClientLabel,
-    /// Whether it has the latest change. A ZooKeeper client has it when it watches again.
+    /// Whether the client has the latest change. A ZooKeeper client counts as current once it sets its watch again.
     pub is_current: bool,
     /// Why it cannot use the latest change. Only clients of the HTTP API report that.
     pub rejection: Option<String>,
@@ -114,12 +114,12 @@ pub trait SubscriberSource: Send + Sync {
     /// because the scope can select clients by their application.
     fn collect_clients(&self, collector: &mut ClientCollector<'_>);
 
-    /// Its clients that follow any of these directories.
+    /// The adapter's clients that subscribe to any of these directories.
     fn subscribers(&self, _directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
         Vec::new()
     }
 
-    /// Its clients that follow a configuration.
+    /// The adapter's clients that listen to a config.
     fn listeners(&self, _config: &ConfigId) -> Vec<ConfigListener> {
         Vec::new()
     }
@@ -138,7 +138,7 @@ enum Query {
 }
 
 impl ClientLabel {
-    /// Leaves out empty texts and the placeholders of Nacos, and shortens long ones.
+    /// Ignores empty values and Nacos' placeholders, and truncates long values.
     pub fn new(application: &str, version: &str) -> ClientLabel {
         let known = |text: &str| {
             let is_known = !matches!(text, "" | "unknown" | "-");
@@ -213,8 +213,8 @@ impl<'s> ByClient<'s> {
     }
 }
 
-/// The protocol adapters at which the client of a registration subscribes. A subscriber of another one is another
-/// process, even on the same host.
+/// The protocols through which the owner of a registration can subscribe. A subscriber that uses any other protocol is
+/// a different process, even on the same host.
 fn protocols_of(protocol: Option<ClientProtocol>) -> &'static [ProtocolKind] {
     match protocol {
         None => &[ProtocolKind::ZooKeeper, ProtocolKind::Dubbo],
@@ -257,7 +257,7 @@ impl Catalog {
         }
     }
 
-    /// The clients of all members that follow a configuration. Leaves out members that do not answer.
+    /// A config's listeners on all members that respond.
     pub async fn config_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
         let (listeners, _) = self.ask_for_listeners(config).await;
         listeners

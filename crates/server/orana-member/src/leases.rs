@@ -40,7 +40,7 @@ pub trait LeaseHolder: Send + Sync + 'static {
     fn isolated(&self) {}
     /// A quorum has committed the claim of this holder. Called while the state is locked.
     fn claimed(&self, _state: &State, _wakeups: &mut PendingWakeups) {}
-    /// Whether the client takes this open connection as proof that it still has its locks.
+    /// Whether the client treats this open connection as proof that it still holds its locks.
     fn vouches_for_locks(&self) -> bool {
         false
     }
@@ -62,7 +62,7 @@ pub(crate) struct HeldLease {
 pub(crate) struct LeaseDeadlines {
     /// Sorted, so that a sweep reads the deadlines in the order of their allocation.
     deadlines: Mutex<BTreeMap<LeaseId, Arc<LeaseDeadline>>>,
-    /// Number of leases with an unwritten secret.
+    /// The number of leases whose grant has not been applied yet.
     unwritten: AtomicUsize,
     pub(crate) overload: overload::OverloadHistory,
 }
@@ -132,8 +132,8 @@ impl LeaseDeadlines {
         self.get(id)?.holder.lock().clone()
     }
 
-    /// A leader with quorum has received the report that this member began at `reported`. A lease whose confirmation
-    /// has expired gets no new one, because the leader may have ended it in between.
+    /// Records that a leader with quorum received the report that this member started at `reported`. An expired
+    /// confirmation is not renewed, because the leader may have expired the lease in the meantime.
     pub(crate) fn confirm_renewals(&self, reported: Instant, now: Instant) {
         for deadline in self.deadlines.lock().values() {
             if deadline.is_confirmed(now) {
@@ -183,7 +183,7 @@ impl LeaseDeadlines {
         renewed.map(|(id, _)| *id).collect()
     }
 
-    /// The leases whose clients have a connection to this member and were heard since `since`, with the time since.
+    /// The leases that clients connected to this member have renewed since `since`, each with the age of its renewal.
     pub(crate) fn connected_heard_since(&self, since: Instant, now: Instant) -> Vec<(LeaseId, Duration)> {
         // Times are rounded to milliseconds.
         let window = now - since + Duration::from_millis(1);
@@ -195,14 +195,14 @@ impl LeaseDeadlines {
         heard.collect()
     }
 
-    /// Whether this member has heard the client of a lease within its period.
+    /// Whether the lease was renewed at this member within its period.
     pub(crate) fn is_heard(&self, id: LeaseId, now: Instant) -> bool {
         self.get(id)
             .is_some_and(|deadline| deadline.unheard_for(now) < deadline.period())
     }
 
-    /// A follower does not see renewals at other members. When it becomes the leader, it assumes them for the
-    /// leases that are older than the usual renewal interval, a third of the period.
+    /// Called on a new leader, which did not see the renewals at other members while it was a follower. Assumes that
+    /// a lease older than the usual renewal interval, a third of its period, has been renewed, unless it is a suspect.
     pub(crate) fn assume_renewals(&self, now: Instant) {
         for deadline in self.deadlines.lock().values() {
             if !deadline.is_under_suspicion() && deadline.remaining(now) <= deadline.period() * 2 / 3 {
@@ -211,8 +211,7 @@ impl LeaseDeadlines {
         }
     }
 
-    /// Gives every lease its full period, because this member has become the leader. It does not know when
-    /// other members have renewed them.
+    /// Resets every lease to its full period. A new leader does not know when leases were renewed at other members.
     pub(crate) fn renew_all(&self, now: Instant) {
         for deadline in self.deadlines.lock().values() {
             deadline.restart(now);
@@ -255,8 +254,8 @@ impl LeaseDeadlines {
         }
     }
 
-    /// Keeps the deadline and the holder of a lease of a fork until [`LeaseDeadlines::release`], even if the log ends
-    /// the lease or does not have it.
+    /// Keeps the deadline and holder of a fork's lease until [`LeaseDeadlines::release`], even if the replicated state
+    /// loses the lease or never had it.
     pub(crate) fn retain(&self, id: LeaseId, period_ms: u32, now: Instant) {
         let new = || Arc::new(LeaseDeadline::new(period_ms, now));
         let mut deadlines = self.deadlines.lock();
@@ -264,7 +263,7 @@ impl LeaseDeadlines {
         deadline.is_retained.store(true, Ordering::Release);
     }
 
-    /// No fork has the lease any more. Its deadline ends, unless `state` has it.
+    /// Called when no fork needs the lease anymore. Removes the deadline unless `state` has the lease.
     pub(crate) fn release(&self, id: LeaseId, state: &State, wakeups: &mut PendingWakeups) {
         if let Some(deadline) = self.get(id) {
             deadline.is_retained.store(false, Ordering::Release);
@@ -332,7 +331,7 @@ impl LeaseDeadlines {
         (late, now_ms)
     }
 
-    /// Takes the lease from a holder whose connection has ended. Returns false if it has another one.
+    /// Detaches a holder whose connection has closed. Returns false if the lease has a different holder.
     pub(crate) fn release_holder(&self, id: LeaseId, holder: &Weak<dyn LeaseHolder>) -> bool {
         let Some(deadline) = self.get(id) else { return false };
         let released = deadline.holder.lock().take_if(|current| current.ptr_eq(holder));

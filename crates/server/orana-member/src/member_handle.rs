@@ -110,8 +110,8 @@ impl MemberHandle {
         &self.local.replica.watches.pacer
     }
 
-    /// Reports that this member is too busy to read requests in time. Until a few seconds after the last report, no lease
-    /// runs down, and a closed connection does not count as the exit of its client.
+    /// Reports that this member is too busy to read requests in time. Lease expiry is paused until a few seconds after
+    /// the last report, and a closed connection is not treated as a client exit.
     pub fn note_overload(&self, now: Instant) {
         self.local.replica.lease_deadlines.overload.note_own(now);
     }
@@ -187,9 +187,9 @@ impl MemberHandle {
         self.local.cluster.connected_for()
     }
 
-    /// Tracks a connection, so that it can be shed. `close` is called at most once, when its client must connect again;
-    /// it must not block. `client` names the client, and must be the same when it comes back. `proxy` is the trusted
-    /// proxy through which the connection has come.
+    /// Tracks a connection so that it can be shed. `close` is called at most once, to make the client reconnect, and
+    /// must not block. `client` must identify the client across reconnects. `proxy` is the trusted proxy, if any, that
+    /// forwarded the connection.
     pub fn track_connection(
         &self,
         client: impl Hash,
@@ -243,8 +243,8 @@ impl MemberHandle {
         self.local.expiry_time()
     }
 
-    /// How much longer clients of this member may be between two connections, so that no member knows what they
-    /// subscribe to. `poll_interval` is the longest time between two requests of a client that polls.
+    /// How much longer this member's clients may be reconnecting or between polls, during which no member knows their
+    /// subscriptions. `poll_interval` is the longest interval of a polling client.
     pub fn missing_clients_for(&self, poll_interval: Duration) -> Duration {
         let local = &self.local;
         let replaced_at = *local.replica.replaced_at.lock();
@@ -256,8 +256,8 @@ impl MemberHandle {
         until.map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
     }
 
-    /// False during an outage of a cluster and for a moment after it. Another member can have leases then
-    /// that it has given to clients and that are not in the log yet.
+    /// False while quorum is lost and shortly afterward, when other members may have handed out leases that are not in
+    /// the log yet.
     pub fn has_stable_quorum(&self) -> bool {
         self.local.cluster.has_stable_quorum()
     }
@@ -298,8 +298,7 @@ impl MemberHandle {
         local.lost_connections.report(loss, &local.replica.lease_deadlines, now);
     }
 
-    /// Time until a lease ends, unless its client renews it. `None` if the client does so at another member,
-    /// so that this one does not know.
+    /// The time until a lease expires unless it is renewed. `None` if the client renews it at another member.
     pub fn lease_remaining(&self, id: LeaseId, now: Instant) -> Option<Duration> {
         if self.is_provisional() {
             return self.provisional_lease_remaining(id);

@@ -44,8 +44,7 @@ use crate::runtime::panic_policy::Mutex;
 const MAX_BATCH_COMMANDS: usize = 2048;
 /// A batch exceeds this size only if it holds a single command.
 const MAX_BATCH_BYTES: usize = 1 << 20;
-/// The limit of one command, and of the batches of other members in one entry. So an entry fits into a frame between
-/// members.
+/// Caps a single command, and the forwarded batches in one entry, so that an entry fits in a peer frame.
 pub(crate) const MAX_COMMAND_BYTES: usize = 32 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
 pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
@@ -185,7 +184,7 @@ impl Proposer {
         }
     }
 
-    /// Gives up on all commands, because the engine has ended.
+    /// Fails all pending commands because the Raft engine has stopped.
     pub(crate) fn fail_all(&self, reason: UnknownOutcome) {
         self.close();
         let (pending, forwarded) = {
@@ -229,8 +228,8 @@ impl Proposer {
         self.filled.notify_one();
     }
 
-    /// Proposes batches until the queue is closed and all batches are applied, or until the engine has a
-    /// fault. While the disk does not work, there is no leader, and the batches wait.
+    /// Proposes batches until the queue is closed and all batches are applied, or until the Raft engine fails. During a
+    /// disk failure there is no leader, so the batches wait.
     pub(crate) async fn run(&self, raft: &RaftEngine) {
         let mut unapplied: VecDeque<UnappliedBatch> = VecDeque::with_capacity(MAX_UNAPPLIED_BATCHES);
         let mut outcomes: FuturesUnordered<PendingOutcome> = FuturesUnordered::new();

@@ -40,7 +40,7 @@ pub(crate) const MAX_APPLY_SLICE: Duration = Duration::from_millis(2);
 const COMMANDS_PER_CLOCK_CHECK: usize = 8;
 /// A command that changes more nodes can take long, because each node can have thousands of watchers.
 const MAX_NODES_OF_SHORT_COMMAND: usize = 64;
-/// Time for which a task waits for the lock of the state before another thread takes over the other tasks.
+/// How long a task waits for the state lock before it hands its thread's other tasks to another thread.
 const MAX_LOCK_WAIT: Duration = Duration::from_millis(20);
 
 /// Receives the outcomes of submitted commands.
@@ -62,8 +62,8 @@ pub trait Completion: Send + Sync + 'static {
 pub(crate) struct PendingCompletion {
     pub(crate) completion: Arc<dyn Completion>,
     pub(crate) tag: u64,
-    /// The lease that the command grants or claims. Its client uses it already, so the submitter waits until
-    /// there is a quorum, however long this takes.
+    /// The lease that the command grants or claims. The client is already using the lease, so the command waits for
+    /// quorum without a timeout.
     pub(crate) lease: Option<LeaseId>,
 }
 
@@ -158,7 +158,7 @@ impl Replica {
         }
     }
 
-    /// The random number of this run of the member.
+    /// A random number that identifies this run of the member.
     pub(crate) fn incarnation(&self) -> u64 {
         self.incarnation
     }
@@ -250,8 +250,8 @@ impl Replica {
             .unwrap_or_default()
     }
 
-    /// Replaces the state by a snapshot of another member. All clients are disconnected: they set their
-    /// watches again, and learn what has changed. Returns the previous state, because freeing it takes long.
+    /// Replaces the state with another member's snapshot, and disconnects all clients so that they restore their
+    /// watches and see what changed. Returns the previous state, which is slow to free.
     pub(crate) fn replace_state(&self, state: State, now: Instant) -> State {
         let last = state.last_batch(self.member_id);
         let next = last

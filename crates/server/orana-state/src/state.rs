@@ -182,7 +182,7 @@ impl State {
                 self.report_instances(command, effect, &changes[start..], observers);
             }
         }
-        // Some facts follow from others. Each step updates its own facts and touches the entries concerned.
+        // Update the derived facts. Each step changes only its own facts and touches the affected entries.
         if self.system_root != NodeSlot::NONE {
             self.follow_znodes(changes, start);
             self.follow_settings(changes, start);

@@ -8,9 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::overview::OpenProblem;
 use crate::status::ProvisionalChanges;
 
-/// The path of the backup. The response is a stream of bytes for `orana backup restore`.
-pub const BACKUP_PATH: &str = "/v1/backup";
-
 /// The role of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -134,8 +134,8 @@ impl ProviderSet {
         }
     }
 
-    /// What keeps calls from the providers, for errors: an entry that cannot be used if all are like that, and
-    /// otherwise the last failure of a connection.
+    /// Explains for error messages why no provider can be called: the first unusable entry if all entries are unusable,
+    /// and otherwise the last connection failure.
     pub(super) fn obstacle(&self) -> Option<Arc<str>> {
         if self.state == DirectoryState::Unusable {
             return self.first_skipped.clone();

@@ -25,7 +25,7 @@ pub(super) struct DirectoryVersion {
     /// The consumer URL with overrides applied.
     pub(super) consumer: ServiceUrl,
     pub(super) list: Arc<EndpointList>,
-    /// What keeps calls from the providers, for errors.
+    /// Why no provider can be called, for error messages.
     pub(super) obstacle: Option<Arc<str>>,
     /// Cached routing results for `list`.
     pub(super) routes: RouteCache,

@@ -18,7 +18,7 @@ use super::snapshot::SnapshotFile;
 use super::{ConfigClient, DEFAULT_GROUP};
 use crate::Application;
 
-/// How long a silent config center is given before the snapshot is used. A refused connection needs no wait.
+/// How long to wait for an unresponsive config center before using the snapshot. A refused connection needs no wait.
 const SNAPSHOT_AFTER: Duration = Duration::from_secs(5);
 
 type ValidateFn<T> = dyn Fn(&T) -> Result<(), String> + Send + Sync;
@@ -93,7 +93,8 @@ impl<T: DeserializeOwned + Send + Sync + 'static> LiveConfigBuilder<T> {
         self
     }
 
-    /// Adds a check that each text must pass. Its error goes to the log and to operators, so it must not quote a secret.
+    /// Adds a check that each version must pass. The error is logged and shown to operators, so it must not quote a
+    /// secret.
     pub fn validate(mut self, check: impl Fn(&T) -> Result<(), String> + Send + Sync + 'static) -> Self {
         self.validations.push(Box::new(check));
         self
@@ -105,8 +106,8 @@ impl<T: DeserializeOwned + Send + Sync + 'static> LiveConfigBuilder<T> {
         self
     }
 
-    /// Whether the last good text is kept on disk, for a start during an outage. The default is `true`, unless the address
-    /// has `file-cache=false`.
+    /// Whether to keep the last good content on disk, so that the application can start during an outage. The default
+    /// is `true`, unless the address has `file-cache=false`.
     pub fn snapshot(mut self, has_snapshot: bool) -> Self {
         self.has_snapshot = has_snapshot;
         self

@@ -14,10 +14,10 @@ use super::error::{ConfigCenterError, ConfigName};
 use crate::advertise::{consumer_host, route_to};
 use crate::{Application, SetupError};
 
-/// The configs of one group, as texts. [`Application::configs`] creates it. Cheap to clone.
+/// A client for the unparsed configs of one group. [`Application::configs`] creates it. Cheap to clone.
 ///
-/// A config with an empty text does not exist. Each request fails with a [`ConfigCenterError`] if the config center is
-/// unreachable or rejects it.
+/// A config with empty content counts as missing. Each request fails with a [`ConfigCenterError`] if the config center
+/// is unreachable or rejects it.
 #[derive(Clone)]
 pub struct ConfigClient {
     application: Application,
@@ -26,8 +26,8 @@ pub struct ConfigClient {
     center: Arc<OnceCell<ConfigCenter>>,
 }
 
-/// The text of a config, and each later change. It keeps its text while the config center is unreachable. Cheap to clone;
-/// the watch ends with the last clone.
+/// Watches the content of a config, and keeps the last content while the config center is unreachable. Cheap to clone;
+/// the watch stops when the last clone is dropped.
 #[derive(Clone)]
 pub struct ConfigWatch(ConfigSubscription);
 
@@ -65,7 +65,7 @@ impl ConfigClient {
         text.map_err(|error| self.name(data_id).request_failed(error))
     }
 
-    /// Follows a config, whether it exists or not. Returns when its text is known.
+    /// Watches a config, whether or not it exists. Returns after the first read.
     pub async fn watch(&self, data_id: &str) -> Result<ConfigWatch, ConfigCenterError> {
         let mut subscription = self.subscribe(data_id).await?;
         let until = Instant::now() + self.center(data_id).await?.settings().timeout;
@@ -75,7 +75,7 @@ impl ConfigClient {
         Ok(ConfigWatch(subscription))
     }
 
-    /// Creates a config or replaces its text.
+    /// Creates a config or replaces its content.
     pub async fn publish(&self, data_id: &str, text: &str) -> Result<(), ConfigCenterError> {
         let published = self.center(data_id).await?.publish(&self.group, data_id, text).await;
         published.map_err(|error| self.name(data_id).request_failed(error))
@@ -96,7 +96,7 @@ impl ConfigClient {
         replaced.map_err(|error| self.name(data_id).request_failed(error))
     }
 
-    /// Deletes a config. A missing one is no error.
+    /// Deletes a config. Succeeds even if the config does not exist.
     pub async fn delete(&self, data_id: &str) -> Result<(), ConfigCenterError> {
         let deleted = self.center(data_id).await?.remove(&self.group, data_id).await;
         deleted.map_err(|error| self.name(data_id).request_failed(error))
@@ -140,12 +140,12 @@ impl ConfigClient {
 }
 
 impl ConfigWatch {
-    /// The latest text; `None` if the config does not exist.
+    /// The latest content; `None` if the config does not exist.
     pub fn current(&self) -> Option<Arc<str>> {
         self.0.current().text
     }
 
-    /// Waits for a change, and returns the new text. A slow reader gets only the newest one. Cancel safe.
+    /// Waits for a change, and returns the new content. A slow reader gets only the newest version. Cancel safe.
     pub async fn changed(&mut self) -> Option<Arc<str>> {
         match self.0.changed().await {
             Some(value) => value.text,

@@ -32,7 +32,7 @@ struct SharedValue<T> {
 
 pub(super) type ParseFn<T> = dyn Fn(&str) -> Result<T, ContentError> + Send + Sync;
 
-/// Turns the texts of one config into values, and keeps its snapshot.
+/// Parses each version of a config into a value, and maintains the config's snapshot.
 pub(super) struct ConfigLoader<T> {
     pub(super) name: ConfigName,
     pub(super) parse: Box<ParseFn<T>>,
@@ -57,7 +57,7 @@ impl<T: Send + Sync + 'static> ConfigLoader<T> {
         .await
     }
 
-    /// The text of the snapshot with its value, if there is one that this program can use.
+    /// The snapshot's content and parsed value, if there is a valid snapshot.
     pub(super) async fn load_snapshot(self: &Arc<Self>) -> Option<(Arc<str>, T)> {
         let loaded = self.blocking(|loader| {
             let text = loader.snapshot.as_ref().and_then(SnapshotFile::read);
@@ -94,12 +94,12 @@ impl<T: Send + Sync + 'static> ConfigLoader<T> {
     }
 }
 
-/// What a program starts with.
+/// The value that the application starts with.
 pub(super) struct FirstValue<T> {
     pub(super) value: T,
     /// `None` for the default.
     pub(super) text: Option<Arc<str>>,
-    /// Why it is not the value of the config center.
+    /// Why the config center's content is not being used.
     pub(super) error: Option<ConfigCenterError>,
 }
 
@@ -134,14 +134,15 @@ impl<T> LiveConfig<T> {
         self.current()
     }
 
-    /// Why the value is not that of the config center: its latest text is invalid or was deleted, or it has not answered
-    /// since the program started. [`Application::status`](crate::Application::status) tells about later outages.
+    /// Why the current value differs from the config center's: the latest content is invalid or was deleted, or the
+    /// config center has not responded since startup. [`Application::status`](crate::Application::status) reports later
+    /// outages.
     pub fn error(&self) -> Option<ConfigCenterError> {
         self.shared.error.load().as_deref().cloned()
     }
 }
 
-/// `good_text` is the text of the present value.
+/// `good_text` is the content from which the current value was parsed.
 async fn follow<T: Send + Sync + 'static>(
     shared: Arc<SharedValue<T>>,
     loader: Arc<ConfigLoader<T>>,

@@ -34,7 +34,7 @@ pub(crate) struct DirectoryUpdater {
     /// Changes of the documents for `provider_application`.
     provider_changes: RuleChangeStream,
     provider_application: Option<Box<str>>,
-    /// The list that the directory has got last.
+    /// The list that was last published to the directory.
     published: Option<Arc<[ServiceUrl]>>,
 }
 
@@ -145,7 +145,7 @@ impl DirectoryUpdater {
         self.publish_rules();
     }
 
-    /// Takes the providers that `providers` lacks out of use. New ones must wait for the rules of `application`.
+    /// Stops calling providers that are no longer listed. New providers must wait for the rules of `application`.
     fn withdraw_removed(&self, providers: &[ServiceUrl], application: &str) {
         let (Some(published), Some(directory)) = (&self.published, self.directory.upgrade()) else {
             return;

@@ -110,7 +110,7 @@ impl ConfigId {
         subject_of_key(&self.data_id) != &*self.data_id && *self.group == *rule_group(&self.data_id)
     }
 
-    /// Whether Dubbo applications write it by themselves, in any namespace: a mapping, or the definition of a service.
+    /// Whether Dubbo applications generate this config, in any namespace: a mapping or a service definition.
     pub fn is_generated(&self) -> bool {
         self.generated_path().is_some()
     }
@@ -120,7 +120,7 @@ impl ConfigId {
         to_node_name(&self.data_id)
     }
 
-    /// The key as its clients spell it: that of a rule as in Dubbo, any other as in Nacos.
+    /// The data ID as clients spell it: Dubbo's spelling for a rule, and Nacos' spelling otherwise.
     pub fn display_data_id(&self) -> String {
         if self.is_rule() {
             self.dubbo_key()
@@ -195,7 +195,7 @@ impl ConfigId {
         [&self.namespace, &self.group, &self.data_id]
     }
 
-    /// The command that has last written its record; `None` if it is a node or does not exist.
+    /// The zxid of the last write to the config's record; `None` if the config is a tree node or does not exist.
     pub fn record_changed(&self, state: &State) -> Option<Zxid> {
         let record = state.record(Area::Configs, &self.record_names());
         record.map(|record| record.changed)
@@ -221,7 +221,7 @@ impl ConfigId {
         format!("{CANARY_AREA_PATH}{self}/{release_name}")
     }
 
-    /// The nodes and records whose changes belong to it. Its canary releases are below the last one.
+    /// The paths at which a change affects this config. The last path is the parent of its canary releases.
     pub(super) fn watched_paths(&self) -> Vec<String> {
         let mut paths = match self.location() {
             ConfigLocation::Record => vec![format!("{CONFIG_AREA_PATH}{self}")],
@@ -292,7 +292,7 @@ impl ConfigId {
             .unwrap_or(PUBLIC_NAMESPACE)
     }
 
-    /// The configurations that people write, in one namespace or in all, sorted. Their texts are not read.
+    /// The sorted IDs of the configs in one or all namespaces, except generated ones. No content is read.
     pub fn all(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         ConfigId::select(state, namespace, &|_| true, &|_| true)
     }
@@ -367,7 +367,7 @@ impl ConfigId {
         ids
     }
 
-    /// The deleted configurations of which the history still has a text, sorted.
+    /// The deleted configs whose content is still in the history, sorted.
     pub fn deleted(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let ids = state.deleted_configs().filter_map(|(path, _)| ConfigId::of_path(path));
         let wanted = ids.filter(|id| namespace.is_none_or(|wanted| *id.namespace == *wanted));
@@ -389,8 +389,8 @@ impl ConfigId {
         ids
     }
 
-    /// The keys of the texts directly below `/dubbo/config`. Some versions of dubbo-admin write rules there,
-    /// where Dubbo does not look.
+    /// The names of the configs directly below `/dubbo/config`. Some versions of dubbo-admin write rules there, where
+    /// Dubbo does not look.
     pub fn misplaced_keys(state: &State) -> Vec<String> {
         child_names(state, CONFIG_ROOT)
     }

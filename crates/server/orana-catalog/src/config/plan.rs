@@ -57,7 +57,7 @@ pub struct Publication {
     pub audience: Option<Audience>,
     /// `None` deletes the config or stops the canary release.
     pub patch: Option<ConfigPatch>,
-    /// The checksum of the text that it replaces; `None` for any. A missing text is replaced in any case.
+    /// The checksum that the current content must have. Not checked if it is `None` or there is no content yet.
     pub replaced_md5: Option<String>,
 }
 
@@ -66,7 +66,7 @@ pub struct Publication {
 pub struct ConfigPlan {
     /// The command. The planner can add other writes to it.
     pub change: AuditedChange,
-    /// Whether people have written any of the configurations.
+    /// False if the plan only writes tree nodes that Dubbo generates.
     needs_audit: bool,
 }
 
@@ -117,7 +117,7 @@ fn is_rule_of_granted_service(services: &[Arc<Service>], caller: &Caller, id: &C
 
 /// Clients of other protocols have the permissions of an unauthenticated ZooKeeper client. The ACLs are those of the
 /// node that readers see, wherever a write goes.
-fn is_permitted_by_acls(state: &State, id: &ConfigId, access: Access) -> bool {
+pub(super) fn is_permitted_by_acls(state: &State, id: &ConfigId, access: Access) -> bool {
     if id.location() == ConfigLocation::Record {
         return true;
     }
@@ -385,11 +385,11 @@ impl Publication {
 }
 
 impl Catalog {
-    /// Publishes or deletes a configuration for a client of a protocol. The same version again changes nothing.
+    /// Publishes or deletes a config for a protocol client. Publishing an identical version changes nothing.
     ///
     /// # Errors
-    /// If the caller may not write it, the version is too large, the text is not the one to replace, or this
-    /// member cannot write.
+    /// If the caller may not write the config, the version is too large, the current content does not match the
+    /// expected checksum, or this member cannot write.
     pub async fn publish(&self, caller: &Caller, id: &ConfigId, publication: &Publication) -> Result<(), CatalogError> {
         let operation = if publication.patch.is_some() { "write" } else { "delete" };
         caller.require(Role::Client, operation, &id.data_id)?;

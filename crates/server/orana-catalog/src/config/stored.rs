@@ -20,11 +20,11 @@ pub(super) const BY_LABEL: &str = "label";
 /// A configuration at one revision. It may not exist.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Which one.
+    /// The config's identity.
     pub id: ConfigId,
     /// The version for all clients.
     pub current: Option<StoredVersion>,
-    /// The versions for some clients.
+    /// The canary releases.
     pub canary: Vec<CanaryRelease>,
     /// The release of a rollout that a direct write has ended. No client gets it, but it is still stored.
     pub overtaken: Option<CanaryRelease>,
@@ -39,7 +39,7 @@ pub struct Config {
 /// A version in the state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoredVersion {
-    /// Text and attributes.
+    /// The content and attributes.
     pub version: Version,
     /// The command that has created the configuration.
     pub created: Zxid,
@@ -77,13 +77,13 @@ pub struct Release<'c> {
 pub(super) struct VersionRecord {
     #[serde(skip_serializing_if = "ContentBytes::is_empty")]
     pub(super) content: ContentBytes,
-    /// Of a canary release by address.
+    /// Set for a canary release by address.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) addresses: Vec<String>,
-    /// Of a canary release by label.
+    /// Set for a canary release by label.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) label: String,
-    /// Of the release of a staged rollout.
+    /// Set for the release of a staged rollout.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stage: Option<StageAudience>,
 }
@@ -183,7 +183,7 @@ impl Config {
             }
             ConfigLocation::Node => {
                 config.read_node(state, &id.node_path(state))?;
-                // A document never hides a configuration, not even one that its reader may not see.
+                // A metadata document never shadows a config, even one that an ACL hides from the reader.
                 if config.current.is_none()
                     && !config.is_protected
                     && let Some(path) = id.document_path()

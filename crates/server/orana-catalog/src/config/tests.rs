@@ -6,7 +6,7 @@ use orana_access::AccessScopes;
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Area, CommandAction, RecordWrite, ServiceDirectory, WriteOp};
+use orana_state::{AclEntry, Area, CommandAction, Permission, RecordWrite, ServiceDirectory, WriteOp};
 
 use super::*;
 use crate::fixture::Fixture;
@@ -307,4 +307,52 @@ fn a_site_link_keeps_the_attributes_of_a_mapping() {
     );
     fixture.apply(CommandAction::Audited(Box::new(plan.expect("a plan").writes.change)));
     assert_eq!(fixture.config(&id).version(), version("cart,shop", "text").as_ref());
+}
+
+#[test]
+fn an_acl_treats_clients_of_other_protocols_as_anonymous() {
+    use Permission::{Admin, Create, Read};
+
+    for (case, node, granted_to_anyone, config, expected) in [
+        ("a read-only config", "G/k", Read, id("public", "G", "k"), [true, false]),
+        ("a hidden config", "G/k", Admin, id("public", "G", "k"), [false, false]),
+        ("another namespace", "G/k", Admin, id("dev", "G", "k"), [true, true]),
+        (
+            "ACLs are not inherited",
+            "G",
+            Read,
+            id("public", "G", "k"),
+            [true, true],
+        ),
+        ("a read-only group", "G", Read, id("public", "G", "new"), [true, false]),
+        ("an open group", "G", Create, id("public", "G", "new"), [true, true]),
+    ] {
+        let mut fixture = Fixture::default();
+        fixture.create("/dubbo/config/G/k", "1");
+        fixture.apply(CommandAction::Write(WriteOp::SetAcl {
+            path: format!("/dubbo/config/{node}").into(),
+            acl: vec![AclEntry {
+                permissions: granted_to_anyone as i32,
+                ..AclEntry::open()
+            }],
+            version: -1,
+        }));
+        let permits = |access| plan::is_permitted_by_acls(&fixture.state, &config, access);
+        assert_eq!([permits(Access::Read), permits(Access::Write)], expected, "{case}");
+    }
+}
+
+#[test]
+fn a_config_may_have_at_most_10_mib_of_content() {
+    for (bytes, is_too_large) in [(10 << 20, false), ((10 << 20) + 1, true)] {
+        let write = ConfigWrite {
+            id: id("public", "G", "k"),
+            audience: None,
+            version: version(&"a".repeat(bytes), ""),
+            named: None,
+            expected: None,
+        };
+        let result = ConfigPlan::default().add(&Fixture::default().state, &[], Author::Server, &write);
+        assert_eq!(result.is_err(), is_too_large, "{bytes} bytes");
+    }
 }

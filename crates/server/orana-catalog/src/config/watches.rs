@@ -37,7 +37,7 @@ pub(crate) struct ConfigWatches {
 #[derive(Default)]
 struct WatchTable {
     by_id: HashMap<ConfigId, Arc<WatchedConfig>, RandomState>,
-    /// By the nodes and records whose changes belong to them. Definitions of services can share a node.
+    /// Keyed by the paths at which a change affects the config. Service definitions can share a node.
     by_path: HashMap<String, Vec<Arc<WatchedConfig>>, RandomState>,
 }
 
@@ -86,7 +86,7 @@ pub struct ConfigSubscription {
     catalog: Arc<Catalog>,
     config: Arc<WatchedConfig>,
     number: u64,
-    /// The checksum of the text that the client has named or read last.
+    /// The checksum of the content that the client last reported or read.
     known_md5: String,
     _reservation: Reservation,
 }
@@ -148,11 +148,11 @@ impl ConfigWatches {
 }
 
 impl Catalog {
-    /// Calls `on_change` after each change of a text of the configuration, until the returned handle is dropped.
-    /// It must not block. Operators see the listeners of `source` for that time.
+    /// Calls `on_change`, which must not block, whenever the content of the config or one of its releases changes.
+    /// Until the returned handle is dropped, operators see the listeners that `source` describes.
     ///
     /// # Errors
-    /// If the configuration is outside the caller's scopes, or the client has reached its share.
+    /// If the config is outside the caller's scopes, or the client has used up its subscription budget.
     pub fn listen(
         self: &Arc<Self>,
         caller: &Caller,
@@ -280,7 +280,7 @@ impl WatchedConfig {
         current
     }
 
-    /// Whether a text differs from what the listeners know.
+    /// Whether any content has changed since the listeners were last notified.
     fn has_news(&self, member: &MemberHandle) -> bool {
         let current = self.checksums(member);
         let mut known = self.checksums.lock();
@@ -291,14 +291,14 @@ impl WatchedConfig {
 }
 
 impl ConfigSubscription {
-    /// The checksum of the text for this client; empty if there is none.
+    /// The checksum of the content that this client gets; empty if there is none.
     pub fn md5(&self, client: &ConfigClient) -> String {
         let checksums = self.config.checksums(&self.catalog.member);
         let entries = checksums.iter().map(|(audience, md5)| (audience.as_ref(), md5));
         select(entries, client).cloned().unwrap_or_default()
     }
 
-    /// The client has said that it has the text with this checksum, or has just read it.
+    /// Records the checksum of the content that the client has reported or just read.
     pub fn note_md5(&mut self, md5: &str) {
         // A longer value is not a checksum, and must not be kept.
         let md5 = if md5.len() <= MD5_DIGITS { md5 } else { "?" };
@@ -312,7 +312,7 @@ impl ConfigSubscription {
         }
     }
 
-    /// Whether the client has the text that it would get now.
+    /// Whether the client has the content that it would get now.
     pub fn is_current(&self, client: &ConfigClient) -> bool {
         self.known_md5 == self.md5(client)
     }

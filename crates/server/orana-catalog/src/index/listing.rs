@@ -20,7 +20,7 @@ use crate::config::mapped_applications;
 use crate::instance::{EntryRole, Instance, ListReader, ListedEntry, ProcessFacts, Registration, listed};
 use crate::service::{ApplicationProvider, ServiceSettings};
 
-/// Further entries that are no instances are not described.
+/// Caps how many ignored entries a listing describes.
 const MAX_IGNORED_ENTRIES: usize = 100;
 const MAX_IGNORED_NAME_BYTES: usize = 300;
 
@@ -31,10 +31,10 @@ static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 pub struct Listing {
     /// The directory.
     pub directory: ServiceDirectory,
-    /// Grows with each change of the instances. The same on every member. That of a list with provisional changes
-    /// is neither: see [`State::revision_of`].
+    /// Increases with each change to the instances, and is the same on every member. Neither holds for a listing with
+    /// provisional changes; see [`State::revision_of`].
     pub revision: i64,
-    /// Differs from that of any other listing on this member.
+    /// Uniquely identifies this listing on this member.
     pub serial: u64,
     /// Whether the directory exists, with or without instances.
     pub is_known: bool,
@@ -42,15 +42,15 @@ pub struct Listing {
     pub is_protected: bool,
     /// The instances. A directory of an interface has a group for each version and group of its URLs.
     pub groups: Vec<InstanceGroup>,
-    /// The entries that are no instances of this directory.
+    /// The entries that are not valid instances for this directory.
     pub ignored: Arc<[IgnoredEntry]>,
     /// Whether the directory belongs to a service.
     pub(crate) is_indexed: bool,
     /// Whether a registration has no lease, so that the instance may need health checks.
     pub(crate) has_persistent: bool,
-    /// Of an interface: the applications that Dubbo 3 maps it to.
+    /// For an interface, the applications that Dubbo 3 maps it to.
     pub mapped_applications: Vec<String>,
-    /// Of an application: what its instances provide, once an interface has needed it.
+    /// For an application, the services that its instances provide. Computed when an interface first needs them.
     pub(crate) providers: OnceLock<Vec<ApplicationProvider>>,
 }
 
@@ -65,7 +65,7 @@ pub struct InstanceGroup {
     pub instances: Arc<[Instance]>,
 }
 
-/// An entry in the directory of a service that is none of its instances.
+/// An entry in a service's directory that is not an instance of the service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IgnoredEntry {
     /// The beginning of its name.

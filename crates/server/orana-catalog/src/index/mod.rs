@@ -47,7 +47,7 @@ type EntriesByPath = HashMap<Arc<str>, Arc<IndexEntry>, RandomState>;
 struct IndexTable {
     /// By namespace and path.
     entries: HashMap<NamespaceId, EntriesByPath, RandomState>,
-    /// The paths of the applications that all clients see, by their names in capitals.
+    /// The paths of the applications that all clients see, keyed by uppercase name.
     by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
     /// The entries that the background task must look at.
     due: Vec<Arc<IndexEntry>>,
@@ -67,7 +67,7 @@ struct IndexEntry {
     is_stale: AtomicBool,
     /// Whether the entry is in [`IndexTable::due`].
     is_due: AtomicBool,
-    /// Whether a subscriber has made the entry, and no instance has come since.
+    /// Whether a subscription created the entry and no instance has registered since.
     is_only_watched: AtomicBool,
     listing: Mutex<Option<Arc<Listing>>>,
     /// Exists once a client has subscribed to the directory.
@@ -131,7 +131,7 @@ impl Catalog {
         self.index.synchronized().generation
     }
 
-    /// Counts how often a snapshot or a fork has replaced the state of this member, which then misses single changes.
+    /// How often a snapshot or fork has replaced this member's state. A replacement reports no individual changes.
     pub fn replacements(&self) -> u64 {
         self.index.synchronized().replacements
     }
@@ -158,7 +158,7 @@ impl ListingSubscription {
         self.entry.read(&self.catalog.member)
     }
 
-    /// Waits for a change. It can be one that the client does not see. Cancel safe.
+    /// Waits for a change, which may not affect this client's list. Cancel safe.
     pub async fn changed(&mut self) {
         // The sender exists as long as `entry`.
         let _ = self.changes.changed().await;
@@ -166,7 +166,7 @@ impl ListingSubscription {
 }
 
 impl Drop for ListingSubscription {
-    /// A name that a client has invented leaves the index with its last subscriber.
+    /// Removes a nonexistent service from the index when its last subscriber leaves.
     fn drop(&mut self) {
         let is_only_watched = || self.entry.is_only_watched.load(Ordering::Relaxed);
         if !is_only_watched() {
@@ -349,7 +349,7 @@ impl IndexTable {
         entry
     }
 
-    /// Removes the entry of a directory without a service, unless it is followed or has changed again.
+    /// Removes the entry of a directory without a service, unless it has subscribers or has changed again.
     fn remove_unused(&mut self, entry: &Arc<IndexEntry>) {
         let is_watched = entry.changes.get().is_some_and(|changes| changes.receiver_count() > 0);
         if !is_watched && !entry.is_due.load(Ordering::Acquire) {

@@ -11,10 +11,10 @@ use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 use super::{DEFAULT_WEIGHT, Instance, Registration, health};
 use crate::ServiceKind;
 
-/// The metadata with which Spring Cloud names the zone of an instance, and says that its port has TLS.
+/// The metadata keys that Spring Cloud uses for an instance's zone and for a TLS port.
 const ZONE_KEY: &str = "zone";
 const SECURE_KEY: &str = "secure";
-/// The metadata of one setting in all entries of its instance.
+/// Caps the total size of an operator setting's metadata, which is repeated in every entry of the instance.
 const MAX_REPEATED_SETTING_BYTES: usize = 1 << 20;
 
 /// A client that reads lists.
@@ -240,7 +240,7 @@ impl ListedEntry<'_> {
         self.is_enabled() && (self.registration.kind == InstanceKind::Plain || self.has_weight())
     }
 
-    /// Whether the instance works, as far as this reader shall know.
+    /// Whether the instance is reported as healthy to this reader.
     pub fn is_healthy(&self) -> bool {
         let has_missed_heartbeats = matches!(
             self.registration.liveness,
@@ -270,7 +270,7 @@ impl ListedEntry<'_> {
         health::status_override(self.instance, self.registration).map(|status_override| status_override.status)
     }
 
-    /// The facts of the instance with its setting, in the form that the reader knows.
+    /// The instance's record with the operator setting applied, in the form that the reader expects.
     pub fn record(&self) -> InstanceRecord {
         let mut record = self.record_with_original_host();
         // Dubbo's rules compare hosts as text, and `orana import` compares its copies with their source.
@@ -317,7 +317,7 @@ pub(super) fn zone_to_metadata(record: &mut InstanceRecord) {
     }
 }
 
-/// Clients of protocols without a field for it say in the metadata that the port has TLS.
+/// Protocols without a TLS field mark a TLS port in the metadata.
 pub(super) fn tls_from_metadata(record: &mut InstanceRecord) {
     if record.metadata.get(SECURE_KEY).is_some_and(|secure| secure == "true") {
         record.tls_port.get_or_insert(record.port);

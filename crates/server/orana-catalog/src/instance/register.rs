@@ -36,11 +36,12 @@ pub struct NewRegistration {
 }
 
 impl Catalog {
-    /// Sheds a client that has no connection which could be closed. It is called after a renewal, so that a rejected one
-    /// counts, too. A registration is never shed, because an application exits if its first one fails.
+    /// Sheds a polling client, which has no connection to close. Call this after renewing, so that the renewal counts
+    /// even if the request is rejected. Registrations are never shed, because an application exits if its first
+    /// registration fails.
     ///
     /// # Errors
-    /// If the client must look for quorum first.
+    /// If the client should try another member.
     pub fn admit_renewal(&self, caller: &Caller, subject: impl Hash) -> Result<(), CatalogError> {
         Ok(self.member.admit_poll(("renew", caller.origin().address, subject))?)
     }
@@ -200,7 +201,7 @@ impl Catalog {
         check_permissions(caller, key, 0, !self.is_persistent(caller, key))
     }
 
-    /// Whether a caller that may only read would touch a persistent registration. Other callers cost no lookup.
+    /// Whether a read-only caller would affect a persistent registration. The lookup is skipped for other callers.
     fn is_persistent(&self, caller: &Caller, key: &RegistrationKey) -> bool {
         !caller.may_write(&key.namespace, &key.directory)
             && self

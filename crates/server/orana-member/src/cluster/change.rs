@@ -113,8 +113,8 @@ impl ClusterMember {
         }
     }
 
-    /// The members, as they answer now. The last heartbeat would be too old: a change that a lost member must
-    /// confirm blocks all writes until this member is back.
+    /// Polls the members for their current status. The last heartbeat is too old to rely on: a change that needs the
+    /// vote of a failed member blocks all writes until that member returns.
     async fn ask_members(&self) -> Vec<MemberReport> {
         let asked = self.raft.members().into_iter().map(|(mut report, _)| async move {
             if report.member != self.member {
@@ -209,8 +209,8 @@ pub(super) async fn step_down_while_unfit(member: Arc<ClusterMember>) {
     }
 }
 
-/// Completes changes of several voters. The caller of a change makes both steps, unless it gives up or ends in between.
-/// Without the second one, writes would need quorums of both the old and the new voters forever.
+/// Completes joint consensus changes whose caller gave up or exited after the first step. Without the second step,
+/// writes would need a quorum of both the old and the new voters forever.
 pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
     let mut previous = None;
     loop {

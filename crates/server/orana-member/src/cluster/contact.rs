@@ -18,7 +18,7 @@ use crate::raft::{Leadership, method};
 
 /// How long members need, once quorum is restored, to write the commands that waited during the outage.
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
-/// Maximum time between two reports. After more, this member was paused, and quorum may have been lost.
+/// A longer gap between two reports means that this member was paused and may have lost quorum in the meantime.
 const MAX_REPORT_GAP: Duration = Duration::from_millis(1500);
 /// Time without quorum after which writes are rejected. During an election, they wait.
 const MAX_ELECTION_TIME: Duration = Duration::from_secs(4);
@@ -38,9 +38,9 @@ pub(super) struct RenewalReport {
 pub(super) struct RenewalResponse {
     /// The time since a quorum has last answered the leader; `None` if it has no quorum.
     pub(super) quorum_age: Option<Duration>,
-    /// The reported leases that the leader has ended. A member that receives no log learns it only from here.
+    /// The reported leases that the leader has revoked. A member that receives no log has no other way to find out.
     pub(super) ended: Vec<LeaseId>,
-    /// Whether the reporting member answers the leader's messages with the log.
+    /// Whether the reporting member acknowledges the leader's log replication.
     pub(super) receives_log: bool,
     /// Lets the reporting member forward writes; `None` if the leader did not respond.
     pub(super) permit: Option<ForwardPermit>,
@@ -177,7 +177,7 @@ impl ClusterMember {
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
-    /// Tells the leader of the renewals since this time at once. Returns whether a leader with quorum has them.
+    /// Immediately reports the renewals made after `since`. Returns whether a leader with quorum received them.
     pub(crate) async fn report_renewals_since(&self, since: Instant) -> bool {
         match self.raft.leader() {
             Leadership::Own { .. } => self.raft.has_quorum(),
@@ -227,8 +227,9 @@ impl ClusterMember {
         }
     }
 
-    /// If the other members have a leader, it does not receive renewals from here and ends the leases. They had
-    /// none at `others_down_at`, so members that return get time for an election before clients are sent to them.
+    /// Rejects writes and sheds clients, because a leader elected by the other members would miss the renewals made
+    /// here and expire the leases. `others_down_at` is the last time that too many members were down to elect one.
+    /// Counting from then gives returning members time for an election before clients are sent to them.
     fn serve_without_quorum(&self, since: Instant, others_down_at: Instant, now: Instant) {
         let time = now - since;
         if time >= MAX_ELECTION_TIME {
@@ -276,8 +277,7 @@ impl ClusterMember {
     }
 }
 
-/// Notices when the process of the leader has ended, because the system closes its connections and refuses
-/// new ones.
+/// Detects that the leader's process has exited: the OS closes its connections and refuses new ones.
 pub(super) async fn replace_lost_leaders(member: Arc<ClusterMember>) {
     let mut leadership = member.raft.leadership();
     let mut logged = Leadership::Unknown;

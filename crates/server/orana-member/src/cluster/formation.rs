@@ -20,9 +20,9 @@ use crate::raft::{Leadership, method};
 use crate::start_progress::StartProgress;
 use crate::store::{MemberIdentity, StoreError};
 
-/// Interval between two questions to the other members while a cluster forms.
+/// How often a member polls its peers while a cluster forms.
 const FORMATION_INTERVAL: Duration = Duration::from_millis(100);
-/// Time after which a member with a log that does not name it asks the others.
+/// How long a restarted member waits to find itself in its log before it asks its peers.
 const LOG_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a waiting member repeats its reason in the log.
 const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(60);
@@ -137,8 +137,8 @@ impl ClusterMember {
         {
             tokio::time::sleep(LEADER_RETRY_DELAY).await;
         }
-        // The entry that adds this member may have been lost with its leader. With its cluster, it would then
-        // be rejected like a member that was removed.
+        // The entry that adds this member may have been lost in a leader change. If the member kept its cluster ID, its
+        // peers would then reject it as a removed member.
         if self.raft.has_member(self.member) && !self.has_joined() {
             self.links.set_cluster(None);
         }
@@ -318,8 +318,7 @@ impl ClusterMember {
         Ok(())
     }
 
-    /// It counts as soon as this member has a log. It is saved before, because the process can end in
-    /// between.
+    /// The cluster ID takes effect once this member has a log. It is saved first, in case the process exits in between.
     fn save_cluster(&self, cluster: ClusterId) -> Result<(), StoreError> {
         let identity = MemberIdentity {
             member: self.member.0,
@@ -332,7 +331,7 @@ impl ClusterMember {
     /// received the log.
     pub(super) async fn add(&self, request: JoinRequest) -> Result<(), ChangeError> {
         self.hello().cluster.ok_or(ChangeError::NoCluster)?;
-        // Without a leader, this member may need the vote of the other one before the list can change.
+        // Update the link first, because electing the leader that changes the member list may need that member's vote.
         self.links.set_address(request.member, &request.addresses.peer);
         match self.raft.leader() {
             Leadership::Own { .. } => {}

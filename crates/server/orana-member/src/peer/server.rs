@@ -26,8 +26,7 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Interval at which the server checks whether the other member may stay connected.
 const MEMBER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-/// Maximum number of connections. A cluster of nine members needs fewer than forty; strangers can only have those
-/// in their handshake.
+/// Caps peer connections. A cluster of nine needs fewer than 40, and non-members never get past the handshake.
 const MAX_CONNECTIONS: usize = 192 + MAX_PENDING_HANDSHAKES;
 /// Maximum number of calls of one connection that are executed at the same time.
 const MAX_CONCURRENT_CALLS: usize = 256;
@@ -70,7 +69,7 @@ pub async fn serve(
     let incarnations = Arc::new(IncarnationTable::default());
     let mut pending = PendingHandshakes::default();
     loop {
-        // A member that has just connected gets its turn before a flood displaces it.
+        // Let a member that has just connected start its handshake before a connection flood evicts it.
         if pending.is_full() {
             tokio::task::yield_now().await;
         }

@@ -30,7 +30,7 @@ const MAX_UPDATE_BYTES: usize = 4 << 20;
 const MAX_SUBJECTS: usize = 2000;
 /// The shortest time between two requests for all changes of a member.
 const RESTART_INTERVAL: Duration = Duration::from_secs(10);
-/// The longest time for which a merge waits for members that the leader reaches, and that do not answer.
+/// How long a merge waits for unresponsive members that the leader can still reach.
 const MAX_CLUSTER_VIEW_WAIT: Duration = Duration::from_secs(1);
 /// The longest time for which a starting member waits until the others have merged.
 const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
@@ -48,7 +48,7 @@ enum Query {
     HasOverlay,
 }
 
-/// How much a member has of the overlay of another one.
+/// How far a member has read another member's overlay.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 pub(super) struct Cursor {
     overlay: Zxid,
@@ -73,11 +73,11 @@ struct MemberView {
     heard: Vec<LeaseId>,
     /// Zero if it has no quorum.
     quorum_for: Duration,
-    /// If it leads: the members that it reaches.
+    /// On the leader, the members that it can reach.
     reached: Option<Vec<MemberId>>,
 }
 
-/// What this member knows, and all others that have answered.
+/// The combined views of this member and of all members that responded.
 #[derive(Default)]
 pub(super) struct ClusterView {
     actions: BTreeMap<Subject, ClientAction>,
@@ -93,7 +93,7 @@ impl ClusterView {
         self.actions.get(subject).copied()
     }
 
-    /// Whether the leader has answered, and each member at which a renewal counts for it.
+    /// Whether the leader has responded, along with every member that can report renewals to the leader.
     pub(super) fn is_complete(&self) -> bool {
         let reached = self.reached.as_ref();
         reached.is_some_and(|reached| reached.iter().all(|member| self.witnesses.contains(member)))
@@ -260,7 +260,7 @@ impl LocalMember {
     }
 }
 
-/// Takes over the changes and renewals of all members that answer. Runs until it is dropped.
+/// Keeps copying the changes and renewals of all reachable members, until the future is dropped.
 pub(super) async fn follow_others(member: &LocalMember) {
     let others = member.cluster.other_members();
     join_all(others.into_iter().map(|other| follow_member(member, other))).await;
@@ -352,8 +352,8 @@ async fn query_member<'s>(
     Some(statements)
 }
 
-/// Called at the start. If this member has restored quorum, it would serve lists without the provisional
-/// registrations of the others.
+/// Called at startup. If this member's return restored quorum, its lists lack the other members' provisional
+/// registrations until they have merged.
 pub(crate) async fn wait_for_merges(member: &LocalMember) {
     let wait_for = async |other: MemberId| {
         while member.provisional.mode() == WriteMode::Replicated

@@ -13,7 +13,7 @@ use orana_state::{Command, CommandAction, LeaseId, ProviderEntry, ServiceDirecto
 
 use super::overlay::{Observers, Overlay, Subject};
 
-/// If the task of the overlay has not run for longer, the process was paused and could not hear its clients.
+/// A longer gap between runs of the overlay task means that the process was paused and received no heartbeats.
 const MAX_AWAKE_GAP: Duration = Duration::from_millis(1500);
 /// How long a change is kept if neither the fork nor its base has its subject. The side with quorum may have received
 /// that subject during the outage.
@@ -26,7 +26,7 @@ pub(super) struct ReviewContext {
     pub(super) others_may_lead: bool,
 }
 
-/// A change of the lists in which a suspect is.
+/// A decision to hide a suspect from lists, or to list it again.
 pub(super) struct SuspectOrder {
     lease: LeaseId,
     /// Whether the suspect is hidden from a list that now needs it.
@@ -62,7 +62,7 @@ impl Overlay {
         leases.filter(|id| self.evaluate(*id, situation).is_some()).collect()
     }
 
-    /// Ends these leases or puts them under suspicion, unless their clients have been heard in the meantime.
+    /// Expires these leases or marks them as suspects, unless they were renewed in the meantime.
     pub(super) fn review(&mut self, leases: &[LeaseId], situation: ReviewContext, observers: &Observers) {
         let now = situation.now;
         for &lease in leases {
@@ -108,7 +108,7 @@ impl Overlay {
         (is_late && self.state.has_listed_providers(lease)).then_some(LeaseDecision::Suspect)
     }
 
-    /// Skips the leases whose clients have been heard in the meantime.
+    /// Applies the decisions, except for leases that were renewed in the meantime.
     pub(super) fn follow_orders(&mut self, orders: &[SuspectOrder], now: Timestamp, observers: &Observers) {
         for order in orders {
             let lease = order.lease;
@@ -186,7 +186,7 @@ fn lists_of_suspects(state: &State, min_remaining_percent: usize) -> BTreeMap<Le
     lists
 }
 
-/// The services of which at least this percentage of the instances is known to live.
+/// The services in which at least the given percentage of instances is known to be alive.
 fn services_with_enough_instances<'e>(
     state: &State,
     entries: &'e [ProviderEntry],

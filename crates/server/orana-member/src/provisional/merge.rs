@@ -19,15 +19,15 @@ use crate::runtime::blocking::block_in_place;
 
 /// Caps the rounds of a merge. Each round writes what clients and the leader changed during the previous one.
 const MAX_ROUNDS: usize = 4;
-/// The longest time for which a merge waits until the leader lists the instances again that it has not heard.
+/// How long a merge waits for the leader to relist instances whose heartbeats it missed.
 const MAX_LISTING_WAIT: Duration = Duration::from_millis(1500);
 /// The number of commands that are proposed together.
 const BATCH_SIZE: usize = 1000;
-/// A member that has had quorum for longer did not lose it with this one. Its leader has already expired the unrenewed
-/// leases.
+/// A member that has had quorum for longer than this was on the majority side, so its leader has already expired the
+/// unrenewed leases.
 const MAX_COMMON_RETURN: Duration = Duration::from_secs(15);
 
-/// One attempt.
+/// One attempt to merge the overlay into the log.
 struct Merge<'m> {
     member: &'m LocalMember,
     /// When the merge began. Every lease that was alive then is written, however long the merge takes.
@@ -273,7 +273,7 @@ impl Merge<'_> {
         self.propose_all(commands).await.map(drop)
     }
 
-    /// The outer error says that quorum is lost, the inner ones why single commands were not admitted.
+    /// The outer error means that quorum was lost. Each inner error says why one command was not admitted.
     async fn propose_all(
         &self,
         commands: Vec<Command>,
@@ -294,7 +294,7 @@ impl Merge<'_> {
     }
 }
 
-/// Whether a later attempt can succeed although nothing is deleted.
+/// Whether the error is temporary, so that a retry can succeed without freeing space first.
 fn is_outage(error: &MemberError) -> bool {
     !error.is_out_of_space() && !matches!(error, MemberError::TooLarge(_) | MemberError::DiskReserve { .. })
 }

@@ -42,17 +42,17 @@ pub(crate) use exchange::{TOPIC, wait_for_merges};
 const TICK: Duration = Duration::from_millis(100);
 /// The pause after a review is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 5;
-/// The commands of a review for which readers of the fork wait together.
+/// How many commands a review applies each time it locks readers out of the fork.
 const REVIEW_SLICE: usize = 500;
-/// The time between two searches for entries of the overlay that have no use any more.
+/// How often obsolete entries are removed from the overlay.
 const CLEANING_INTERVAL: Duration = Duration::from_secs(10);
-/// The shortest time between two forks. A member that only receives the log makes one after another.
+/// The minimum time between rebases. A member without quorum that still receives the log would rebase constantly.
 const REBASE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What a member without quorum keeps for itself.
+/// A summary of the provisional changes on a member without quorum.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProvisionalStatus {
-    /// When it began to do so.
+    /// When the member started accepting provisional changes.
     pub since: Timestamp,
     /// Whether quorum has been restored, and the member writes its changes to the log.
     pub is_merging: bool,
@@ -60,7 +60,7 @@ pub struct ProvisionalStatus {
     pub others_may_lead: bool,
     /// New and changed registrations.
     pub registrations: usize,
-    /// Registrations and leases that their clients have ended.
+    /// The registrations and leases that clients have removed.
     pub deregistrations: usize,
     /// Leases from before the outage that are not renewed here.
     pub suspects: usize,
@@ -168,7 +168,7 @@ impl LocalMember {
         Some(result)
     }
 
-    /// Readers get the replicated state again.
+    /// Drops the overlay, so that readers see the replicated state again.
     fn end_overlay(&self) {
         let registry = &self.provisional;
         let ended = {
@@ -182,7 +182,7 @@ impl LocalMember {
         self.release_deadlines(ended.iter().flat_map(|ended| &ended.retained).copied());
     }
 
-    /// Makes the fork again if the replicated state has changed. Returns whether it has.
+    /// Rebuilds the fork if the replicated state has changed, and returns whether it did.
     fn rebase_overlay(&self) -> bool {
         let base = self.replica.state.read().clone();
         let is_rebased = self.change_overlay(|overlay, _| {
@@ -196,7 +196,7 @@ impl LocalMember {
         is_rebased.unwrap_or(false)
     }
 
-    /// The searches take long with many leases, so readers of the fork wait only for their results.
+    /// Scanning many leases is slow, so readers of the fork are blocked only while the results are applied.
     fn review_overlay(&self) {
         let registry = &self.provisional;
         let situation = ReviewContext {

@@ -49,7 +49,7 @@ pub(super) struct Overlay {
     pub(super) base: State,
     /// Changes are kept after their leases expire here, because the client may renew them on the side with quorum.
     pub(super) changes: BTreeMap<Subject, Numbered<Change>>,
-    /// When a member of this minority has last heard the client of each lease of the fork.
+    /// When each lease in the fork was last renewed at a member of this minority.
     pub(super) renewals: BTreeMap<LeaseId, Numbered<Timestamp>>,
     /// The shared leases that a merge would grant again. This member keeps their deadlines and connections.
     pub(super) retained: BTreeSet<LeaseId>,
@@ -57,7 +57,7 @@ pub(super) struct Overlay {
     pub(super) newly_retained: Vec<LeaseId>,
     /// The leases of `base` that have expired in the fork.
     pub(super) expired: BTreeSet<LeaseId>,
-    /// Differs from that of any other overlay.
+    /// Uniquely identifies this overlay.
     pub(super) id: Zxid,
     pub(super) last_number: u64,
     pub(super) change_bytes: usize,
@@ -68,12 +68,12 @@ pub(super) struct Overlay {
     pub(super) awake_at: Timestamp,
     /// The end of the last pause of this process.
     pub(super) resumed_at: Timestamp,
-    /// The last command of the fork when its suspects were judged.
+    /// The fork's zxid when its suspects were last evaluated.
     pub(super) evaluated: Option<Zxid>,
 }
 
 impl Subject {
-    /// `None` if the command is about something else than registrations and their leases.
+    /// `None` unless the command concerns a registration or its lease.
     pub(super) fn of(action: &CommandAction) -> Option<Subject> {
         match action {
             CommandAction::GrantWithId { lease, .. } | CommandAction::Revoke(lease) => Some(Subject::Lease(*lease)),
@@ -88,14 +88,15 @@ impl Subject {
         (!key.protocol.is_copy()).then(|| Subject::Registration(key.clone()))
     }
 
-    /// What the client of a lease renews. A lease of a single registration has another id in each fork.
+    /// The subject that a renewal of this lease refers to. The lease of a single registration cannot be its own
+    /// subject, because its ID differs in each fork.
     pub(super) fn renewed_by(state: &State, lease: LeaseId) -> Subject {
         let is_own = state.sole_registration(lease).is_some_and(|sole| sole.client.is_none());
         let key = is_own.then(|| state.registration_keys(lease, None).pop()).flatten();
         key.map_or(Subject::Lease(lease), Subject::Registration)
     }
 
-    /// When a state has last changed it, if it is a registration there.
+    /// When the subject last changed in `state`, if it is a registration there.
     pub(super) fn stored_at(&self, state: &State) -> Option<Timestamp> {
         match self {
             Subject::Lease(_) | Subject::Instance(_) => None,
@@ -132,13 +133,13 @@ pub(super) fn is_ending(action: &CommandAction) -> bool {
     )
 }
 
-/// Whether a lease owns nothing but registrations, as those of ZooKeeper clients do not.
+/// Whether a lease owns only registrations, unlike a ZooKeeper session with its znodes.
 pub(super) fn owns_only_registrations(state: &State, lease: LeaseId) -> bool {
     state.owned_paths(lease).next().is_none()
 }
 
 impl Change {
-    /// Whether the client still wants it, as far as a state can tell.
+    /// Whether this change still reflects what the client wants, judging by `state`.
     pub(super) fn is_in_effect(&self, subject: &Subject, state: &State) -> bool {
         is_ending(&self.command.action) || subject.lease_in(state).is_some()
     }
@@ -171,7 +172,7 @@ impl Overlay {
         }
     }
 
-    /// An estimate that counts for the limit of the state.
+    /// The estimated memory use, which counts toward the state's size limit.
     pub(super) fn memory_bytes(&self) -> u64 {
         self.state.memory_bytes() + self.change_bytes as u64
     }
@@ -211,8 +212,8 @@ impl Overlay {
         self.apply(change, observers)
     }
 
-    /// Applies a change of another member, unless this one or its log has a later change of the subject. The other
-    /// member can have lost quorum long before this one.
+    /// Applies another member's change, unless this member's overlay or log has a later change to the same subject. The
+    /// other member may have lost quorum much earlier.
     pub(super) fn receive(&mut self, change: Change, actions: &RecentActions, observers: &Observers) {
         let Some(subject) = Subject::of(&change.command.action) else {
             return;
@@ -259,8 +260,8 @@ impl Overlay {
         self.renewals.get(&lease).map(|renewal| renewal.entry)
     }
 
-    /// Whether the client of a lease knows its id, and uses it for registrations. A ZooKeeper session never is such a
-    /// lease, so none returns after its expiry.
+    /// Whether the client knows the lease's ID and registers instances with it. This excludes ZooKeeper sessions, so an
+    /// expired session is never granted again.
     pub(super) fn is_shared(&self, lease: LeaseId) -> bool {
         if crate::simulation::has_bug(crate::simulation::Bug::RevivedSession) && lease.0 < Zxid::ORIGIN.0 {
             return true;

@@ -16,7 +16,7 @@ use super::recent_actions::{ClientAction, RecentActions};
 pub(super) struct MergeStep {
     pub(super) subject: Subject,
     pub(super) kind: StepKind,
-    /// When the client has asked for this.
+    /// When the client sent the request.
     at: Timestamp,
     /// When the replicated state has last changed the subject, if it has it.
     stored_at: Option<Timestamp>,
@@ -47,7 +47,7 @@ impl LastContact {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StepKind {
-    /// The shared lease is new, or the side with quorum has expired it. With the times of its provisional
+    /// The shared lease is new, or the side with quorum has expired it. Holds the times of its provisional
     /// registrations.
     Grant(Vec<Timestamp>),
     /// The registration is new, or the side with quorum has expired it.
@@ -80,7 +80,7 @@ impl MergeStep {
         }
     }
 
-    /// The command with the time of its client.
+    /// The command, stamped with the time of the client's request.
     pub(super) fn timed_command(&self) -> Command {
         self.command.clone().with_client_time(self.at)
     }
@@ -122,7 +122,7 @@ impl Overlay {
         leases.filter(move |lease| self.is_living(*lease, now))
     }
 
-    /// Whether this minority has heard the client of a lease of the fork within its period.
+    /// Whether a lease in the fork was renewed in this minority within its period.
     pub(super) fn is_living(&self, id: LeaseId, now: Timestamp) -> bool {
         let (Some(lease), Some(renewed_at)) = (self.state.lease(id), self.renewed_at(id)) else {
             return false;
@@ -130,7 +130,7 @@ impl Overlay {
         now < renewed_at.max(self.resumed_at) + lease.period()
     }
 
-    /// The ids that the living leases have in another state. Those whose clients have missed heartbeats are left out.
+    /// The IDs that the live leases have in `replicated`, except for leases with missed heartbeats.
     pub(super) fn healthy_leases_in(&self, replicated: &State, now: Timestamp) -> Vec<LeaseId> {
         let has_missed_heartbeats = |lease| {
             self.state
@@ -363,8 +363,7 @@ impl Overlay {
     }
 }
 
-/// The command that ends a subject again. It is needed if an earlier command of the client has reached the log after
-/// the ending.
+/// The command that removes a subject again, if one of the client's earlier commands reached the log after the removal.
 pub(super) fn repeated_ending(subject: &Subject, replicated: &State, last: Option<ClientAction>) -> Option<Command> {
     let ending = last.filter(|last| last.is_ending)?;
     subject.lease_in(replicated)?;

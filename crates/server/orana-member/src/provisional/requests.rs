@@ -17,13 +17,13 @@ use crate::replica::{Completion, IgnoreOutcome};
 use crate::runtime::clock::wall_time;
 use crate::watches::wakeup::PendingWakeups;
 
-/// The leases that one renewal tries. A new fork and its merge each give a registration another one.
+/// How many lease IDs one renewal tries. A registration gets a new lease ID with each new fork and with the merge.
 const MAX_RENEWED_LEASES: usize = 3;
 
 /// The result of offering a command to the overlay.
 enum OverlayWrite {
     Done(Result<CommandOutcome, MemberError>),
-    /// The command belongs into the log.
+    /// The command must go to the log.
     NotTaken,
     /// The command must wait for the end of the merge.
     Merging,
@@ -120,7 +120,7 @@ impl MemberHandle {
             () = local.wait_for_mode(|mode| mode == WriteMode::Provisional) => None,
         };
         match (local.write_to_overlay_when_ready(&command).await, failure) {
-            // A rejection would promise that the first attempt has no effect either.
+            // A rejection would wrongly tell the client that the first attempt had no effect either.
             (Some(Err(error)), first) if first.as_ref().is_none_or(MemberError::is_outcome_unknown) => {
                 Err(MemberError::OutcomeUnknown(UnknownOutcome::QuorumLost(Box::new(error))))
             }
@@ -184,7 +184,7 @@ impl MemberHandle {
         Ok(false)
     }
 
-    /// Time until a lease of the fork ends, unless its client renews it. `None` if this minority has not heard it.
+    /// The time until a lease in the fork expires. `None` if no member of this minority has received a renewal.
     pub(crate) fn provisional_lease_remaining(&self, id: LeaseId) -> Option<Duration> {
         let end = self
             .local
@@ -262,7 +262,7 @@ impl LocalMember {
         is_final == Some(true)
     }
 
-    /// `None` if the command belongs into the log.
+    /// `None` if the command must go to the log.
     async fn write_to_overlay_when_ready(&self, command: &Command) -> Option<Result<CommandOutcome, MemberError>> {
         loop {
             match self.write_to_overlay(command) {
@@ -294,7 +294,7 @@ impl LocalMember {
         OverlayWrite::Done(admitted.map(|()| overlay.write(command, wall_time(), observers)))
     }
 
-    /// The limits of the state hold for its fork. Even a removal takes memory there.
+    /// The state's memory limits also apply to its fork, where even a removal uses memory.
     fn admit_to_overlay(&self, command: &Command, fork: &State, used: u64) -> Result<(), MemberError> {
         let bytes = self.admit_size(command, used, Some(fork))?;
         let is_known = Subject::of(&command.action).is_some_and(|subject| subject.lease_in(fork).is_some());

@@ -30,11 +30,11 @@ use crate::timings::WriteTimings;
 /// Maximum encoded size of the cached entries. The cache avoids disk reads when entries are applied or
 /// replicated.
 const MAX_CACHED_BYTES: usize = 4 << 20;
-/// An append leaves this much of older entries for a follower that is a little behind. With more, the memory of an
-/// entry has left the CPU cache before it is freed and used for the next one.
+/// Bytes of older entries that stay cached after an append, for slightly lagging followers. With a larger value, an
+/// entry's memory would drop out of the CPU cache before it is reused.
 const RETAINED_BYTES: usize = 256 << 10;
 
-/// Size after which a member that is far behind gets no further entries in one request.
+/// Caps the entries that one request reads from the store for a member that is far behind.
 const MAX_STORED_BYTES: usize = 4 << 20;
 
 /// The log of one member. Dropping it ends its threads after they have written all queued jobs.

@@ -47,7 +47,7 @@ pub(crate) mod method {
     pub(crate) const CHANGE: u8 = 14;
     pub(crate) const MEMBERS: u8 = 15;
     pub(crate) const LOAD: u8 = 16;
-    /// A question about data that each member keeps for itself.
+    /// A query for data that is local to each member.
     pub(crate) const QUERY: u8 = 17;
     pub(crate) const HAS_QUORUM: u8 = 18;
     pub(crate) const RESYNC: u8 = 19;
@@ -56,7 +56,7 @@ pub(crate) mod method {
 /// Maximum time until a follower has received and flushed entries. The engine sends them again after an
 /// error, so a short limit would keep a slow follower busy with the same entries.
 const ENTRIES_TIMEOUT: Duration = Duration::from_secs(3);
-/// Maximum number of requests with entries whose responses are missing.
+/// The maximum number of append requests in flight.
 const MAX_PIPELINED_REQUESTS: usize = 8;
 /// Maximum time for one block of a snapshot.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -91,8 +91,7 @@ type AppendOutcome = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>
 type AppendResponse = Result<AppendEntriesResponse<TypeConfig>, Unreachable<TypeConfig>>;
 
 impl PeerClient {
-    /// Returns when the place of the request in the connection is fixed. The returned future has the
-    /// response.
+    /// Returns once the request's order on the connection is fixed. The returned future yields the response.
     async fn start_append(
         &self,
         purpose: ConnectionPurpose,

@@ -140,3 +140,45 @@ impl BindingChange {
         RoleBinding::validate(bindings).map_err(explain)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses bindings of the form `ROLE` or `ROLE=SCOPE`, separated by spaces.
+    fn bindings(text: &str) -> Vec<RoleBinding> {
+        let parse = |word: &str| {
+            let parts: Vec<String> = word.split('=').map(str::to_owned).collect();
+            RoleBinding {
+                role: serde_json::from_value(parts[0].as_str().into()).unwrap(),
+                scopes: parse_scopes(&parts[1..]).unwrap(),
+            }
+        };
+        text.split_whitespace().map(parse).collect()
+    }
+
+    #[test]
+    fn changing_a_role_keeps_the_scopes_or_names_the_conflicting_field() {
+        use AccountKind::{Service, User};
+        use api::Role::{Admin, Drainer, Operator};
+        for (kind, before, role, expected) in [
+            (User, "viewer=shop", Some(Operator), Ok("operator=shop")),
+            (User, "viewer", Some(Admin), Ok("admin")),
+            (User, "viewer=shop", Some(Admin), Err("scopes")),
+            (User, "viewer client=shop", None, Ok("viewer client=shop")),
+            (User, "viewer client=shop", Some(Operator), Err("bindings")),
+            (User, "client=shop", Some(Drainer), Err("role")),
+            (Service, "client=shop", Some(Drainer), Ok("drainer=shop")),
+            (Service, "client", Some(Drainer), Err("scopes")),
+        ] {
+            let mut stored = bindings(before);
+            let change = BindingChange::new(role, None, None).unwrap();
+            let actual = match change.apply_to(&mut stored, kind) {
+                Ok(()) => Ok(stored),
+                Err(error) => Err(error.into_problem().field.unwrap()),
+            };
+            let expected = expected.map(bindings).map_err(str::to_owned);
+            assert_eq!(actual, expected, "{kind:?}: {before} to {role:?}");
+        }
+    }
+}

@@ -110,7 +110,7 @@ pub(super) fn plan_drain(
     }
 
     // A deployment must not bring back an instance that someone has taken out for longer.
-    let service_health = situation.existing.clone().filter(|existing| {
+    let manual_drain = situation.existing.clone().filter(|existing| {
         request.until_exit && existing.processes.is_empty() && existing.until.is_none_or(|end| end > situation.now)
     });
     // Subscribers may not have learned of an earlier drain of the same address yet.
@@ -154,10 +154,10 @@ pub(super) fn plan_drain(
         directories.insert(service.id.directory().clone());
     }
     record.directories = Vec::from_iter(directories);
-    if let Some(service_health) = service_health {
-        record.by = service_health.by;
-        record.reason = service_health.reason;
-        record.until = service_health.until;
+    if let Some(manual_drain) = manual_drain {
+        record.by = manual_drain.by;
+        record.reason = manual_drain.reason;
+        record.until = manual_drain.until;
         record.processes.clear();
     }
     Ok(record)

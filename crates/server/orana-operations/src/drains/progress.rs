@@ -26,14 +26,15 @@ use crate::{OperationResult, Operations};
 /// moved. The slowest ones are Eureka clients, which need two polls.
 const MAX_MEMBER_WAIT: Duration = Duration::from_secs(70);
 
-/// What this member has seen of each drain, by the command that has created it.
+/// This member's observations of each drain, keyed by the zxid that created the drain.
 #[derive(Default)]
 pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
 
 #[derive(Default)]
 pub(super) struct DrainTimes {
-    /// When all subscribers have, or will have, the new list. It is set once all members have confirmed the subscribers
-    /// that they know, and allows for the clients that were missing then. A later interruption takes no list away.
+    /// When all subscribers have, or will have, the new list. Set once every member has confirmed its known
+    /// subscribers, with extra time for clients that were reconnecting. A later outage does not reset it, because
+    /// clients keep their lists.
     notified: Option<Notification>,
     /// Since when some member has failed to confirm that.
     unconfirmed_since: Option<Timestamp>,
@@ -150,7 +151,7 @@ impl DrainTimes {
     }
 }
 
-/// The application of a subscriber: what it has said itself, or that of the consumer with its lease.
+/// The application that a subscriber reports, or else the application of the consumer that shares its lease.
 fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
     let services = snapshot
         .services()
@@ -168,7 +169,7 @@ fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscri
     name.or_else(|| subscriber.label.application.clone())
 }
 
-/// The sites that get the calls of those services of a drain that have no local provider. Sorted.
+/// The sites that take over the drained services that have no local provider left, sorted.
 fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
     let directories = BTreeSet::from_iter(&drain.directories);
     let mut sites = BTreeSet::new();

@@ -149,7 +149,9 @@ pub(super) fn check_encoding(id: &ConfigId, before: Option<&Version>, after: Opt
 
 #[cfg(test)]
 mod tests {
-    use super::check;
+    use orana_core::NamespaceId;
+
+    use super::{ConfigId, Version, check, check_encoding};
 
     #[test]
     fn only_an_invalid_rule_is_an_error() {
@@ -195,6 +197,26 @@ mod tests {
                 warnings,
                 "{key} {format}"
             );
+        }
+    }
+
+    #[test]
+    fn only_a_write_that_introduces_another_encoding_gets_a_warning() {
+        let id = ConfigId::new(&NamespaceId::public(), "G", "a.txt").unwrap();
+        let version = |bytes: &[u8]| Version {
+            content: bytes.to_vec().into(),
+            ..Version::default()
+        };
+        let (utf8, gbk) = (version("中".as_bytes()), version(b"\xd6\xd0"));
+        for (case, before, after, warns) in [
+            ("created in UTF-8", None, Some(&utf8), false),
+            ("created in GBK", None, Some(&gbk), true),
+            ("converted to GBK", Some(&utf8), Some(&gbk), true),
+            ("already in GBK", Some(&gbk), Some(&gbk), false),
+            ("converted to UTF-8", Some(&gbk), Some(&utf8), false),
+            ("deleted", Some(&utf8), None, false),
+        ] {
+            assert_eq!(check_encoding(&id, before, after).is_some(), warns, "{case}");
         }
     }
 }

@@ -11,10 +11,10 @@ use orana_member::simulation::{Bug, has_bug};
 use orana_state::site::{CopyWrite, SiteCopy};
 use orana_state::{InstanceKind, InstanceRecord, LeaseId, RegistrationRef, ServiceDirectory, State};
 
-/// Keeps the time short for which one command delays local writes.
+/// Limits how long one command delays local writes.
 const MAX_COPIES_OF_COMMAND: usize = 256;
 
-/// Makes the plans of one link.
+/// Plans the writes for one link.
 #[derive(Clone)]
 pub(super) struct CopyPlanner {
     pub(super) site: String,
@@ -40,7 +40,7 @@ pub(super) struct PlannedWrite {
     pub(super) dropped: CopyTally,
 }
 
-/// What Dubbo 3 needs before the instances of an application.
+/// The mappings and metadata that Dubbo 3 needs before it can use an application's instances.
 pub(super) struct ApplicationDescription {
     pub(super) directory: ServiceDirectory,
     pub(super) interfaces: Vec<String>,
@@ -53,7 +53,7 @@ pub(super) struct SkippedCopies {
     /// The number of instances.
     pub(super) count: usize,
     pub(super) reason: Option<String>,
-    /// Whether the other site has more than this one takes.
+    /// Whether the other site offers more than this site's limits allow.
     pub(super) is_over_limit: bool,
 }
 
@@ -63,12 +63,12 @@ pub(super) struct CopyPlan {
     pub(super) descriptions: Vec<ApplicationDescription>,
     /// In each directory, the new copies come before the removals.
     pub(super) writes: Vec<PlannedWrite>,
-    /// The keys of the copies that are right already.
+    /// The keys of the copies that are already up to date.
     pub(super) unchanged: Vec<u64>,
     pub(super) shortfall: SkippedCopies,
 }
 
-/// What a page wants of one copy, and what the state has.
+/// The desired and the stored version of one copy.
 #[derive(Default)]
 struct CopyChange {
     wanted: Option<SiteCopy>,
@@ -113,7 +113,7 @@ impl SkippedCopies {
     }
 }
 
-/// A directory in a message.
+/// Formats a directory for an error message.
 pub(super) fn location(directory: &ServiceDirectory) -> String {
     format!("`{}` in the namespace `{}`", directory.path, directory.namespace)
 }
@@ -189,7 +189,7 @@ impl CopyPlanner {
         plan
     }
 
-    /// By the name of the copy. An instance that is rejected loses its earlier copy.
+    /// The requested changes, keyed by copy name. If an instance is rejected, its existing copy is removed.
     fn changes(
         &self,
         directory: &ServiceDirectory,
@@ -228,7 +228,7 @@ impl CopyPlanner {
         changes
     }
 
-    /// Drops the new copies that do not fit. Changes and removals go on, so that the others stay right.
+    /// Skips the new copies that exceed a limit. Updates and removals still apply, so existing copies stay current.
     fn apply_limits(
         &self,
         changes: &mut BTreeMap<String, CopyChange>,
@@ -321,6 +321,104 @@ impl CopyPlanner {
         CopyTally {
             count: 1,
             checksum: self.hasher.hash_one((name, kind, record)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_core::Timestamp;
+    use orana_state::{Command, CommandAction, LogEntry};
+
+    use super::*;
+
+    fn apply(state: &mut State, action: CommandAction) {
+        let applied = state.apply(&LogEntry {
+            index: state.index() + 1,
+            at: Timestamp::from_millis(1),
+            commands: vec![Command::of_server(action)],
+        });
+        applied.outcomes[0].result.as_ref().unwrap();
+    }
+
+    /// In `changes`, `a:80` offers the instance `a` on port 80, and `-a` removes it.
+    fn offer(path: &str, changes: &str) -> OfferedDirectory {
+        let mut offered = OfferedDirectory {
+            namespace: "public".to_owned(),
+            path: path.to_owned(),
+            ..OfferedDirectory::default()
+        };
+        for change in changes.split_whitespace() {
+            match change.split_once(':') {
+                Some((name, port)) => offered.instances.push(OfferedInstance {
+                    name: name.to_owned(),
+                    host: name.to_owned(),
+                    port: port.parse().unwrap(),
+                    weight: 100.0,
+                    ..OfferedInstance::default()
+                }),
+                None => offered.removed.push(change.trim_start_matches('-').to_owned()),
+            }
+        }
+        offered
+    }
+
+    /// A link that is limited to two instances of `shop`, and has already copied `a:80`.
+    fn link() -> (CopyPlanner, State) {
+        let mut state = State::default();
+        let (period_ms, secret) = (60_000, [0; 16]);
+        apply(&mut state, CommandAction::Grant { period_ms, secret });
+        let planner = CopyPlanner {
+            site: "west".to_owned(),
+            lease: state.leases().next().unwrap().0,
+            filter: AccessScopes::parse(&["shop".to_owned()]).unwrap(),
+            max_instances: 2,
+            hasher: RandomState::new(),
+        };
+        let plan = planner.plan_page(&state, vec![offer("/services/shop", "a:80")], 0, |_| true);
+        for planned in plan.unwrap().writes {
+            apply(&mut state, CommandAction::WriteSiteCopies(Box::new(planned.write)));
+        }
+        (planner, state)
+    }
+
+    #[test]
+    fn a_link_at_its_limit_skips_new_instances_but_still_updates_and_removes() {
+        let (planner, state) = link();
+        for (case, changes, has_room, expected, skipped) in [
+            ("unchanged", "a:80", true, "", 0),
+            ("updated", "a:81", true, "+a", 0),
+            ("removed", "-a", true, "-a", 0),
+            ("never copied", "-b", true, "", 0),
+            ("the list is never empty in between", "-a b:80", true, "+b -a", 0),
+            ("over `--max-instances`", "b:80 c:80", true, "+b", 1),
+            ("a removal makes room", "-a b:80 c:80", true, "+b +c -a", 0),
+            ("an update in a full state", "a:81 b:80", false, "+a", 1),
+            ("a removal in a full state", "-a b:80", false, "-a", 1),
+        ] {
+            let page = vec![offer("/services/shop", changes)];
+            let plan = planner.plan_page(&state, page, 1, |_| has_room).unwrap();
+            let mut steps = Vec::new();
+            for PlannedWrite { write, .. } in &plan.writes {
+                steps.extend(write.copies.iter().map(|copy| format!("+{}", copy.name)));
+                steps.extend(write.removed.iter().map(|name| format!("-{name}")));
+            }
+            assert_eq!(steps.join(" ").replace("@west", ""), expected, "{case}");
+            assert_eq!(plan.shortfall.count, skipped, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_page_may_only_contain_providers_of_the_linked_services() {
+        let (planner, state) = link();
+        for (case, path, is_accepted) in [
+            ("its application", "/services/shop", true),
+            ("its interface", "/dubbo/shop/providers", true),
+            ("another service", "/services/bank", false),
+            ("rules", "/dubbo/shop/routers", false),
+        ] {
+            let plan = planner.plan_page(&state, vec![offer(path, "")], 1, |_| true);
+            assert_eq!(plan.is_ok(), is_accepted, "{case}");
         }
     }
 }

@@ -18,9 +18,9 @@ use super::connection::{LinkFailure, SiteConnection, printable};
 use super::copier::SiteCopier;
 use crate::Operations;
 
-/// The other site answers after this time if nothing changes.
+/// The timeout of the long poll.
 const MAX_WAIT: Duration = Duration::from_secs(2);
-/// A site that answers at once cannot keep this one busy.
+/// Prevents a busy loop if the other site always responds immediately.
 const MIN_ROUND: Duration = Duration::from_millis(10);
 const MIN_RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -48,12 +48,12 @@ pub(crate) struct LinkStatus {
     pub(super) error: Option<String>,
 }
 
-/// How far the copies of a link are.
+/// How up to date a link's copies are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AppliedRevision {
     /// The copies contain all commands of the other site up to this one.
     pub(crate) remote: i64,
-    /// They have done so since this command of this site, at the latest.
+    /// The local zxid by which the copies had reached `remote`.
     pub(crate) local: Zxid,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct AppliedRevision {
 #[derive(Clone, Default)]
 pub(crate) struct LinkProgress {
     pub(super) status: LinkStatus,
-    /// Sends the key of the link to the address that has answered last. `None` before the first answer.
+    /// A client with the link's key, for the address that responded last. `None` before the first response.
     pub(crate) client: Option<ApiClient>,
     /// `None` until the first copy is complete.
     pub(crate) applied: Option<AppliedRevision>,
@@ -71,10 +71,10 @@ pub(crate) struct LinkProgress {
 struct OfferPass {
     copier: SiteCopier,
     cursor: String,
-    /// The answers in a row of members that did not know the cursor.
+    /// The number of consecutive responses from members that did not recognize the cursor.
     misses: usize,
     verified_at: Instant,
-    /// When a new pass tries the instances again that this one has not copied.
+    /// When a new pass retries the instances that this pass skipped.
     ends_at: Option<Instant>,
 }
 
@@ -276,7 +276,7 @@ impl SiteFollower {
         let name = &self.link.name;
         let copies_end_at = self.last_contact_at + self.link.keep;
         let mut written = self.operations.store_silence(name, Some(self.last_contact_at)).await;
-        // The lease alone would last longer after a change of leader, or in a mass expiry.
+        // The lease alone is not enough, because a leader change or self-preservation extends it.
         if wall_time() >= copies_end_at
             && self
                 .operations
@@ -302,7 +302,7 @@ impl SiteFollower {
         });
     }
 
-    /// A text that only differs in its details is not logged again, so that the other site cannot fill the log.
+    /// Errors that differ only in their details are logged once, so that the other site cannot flood the log.
     fn log_change(&self, state: LinkState, error: Option<&str>) {
         let before = &self.progress.borrow().status;
         if before.state == state && before.error.is_some() == error.is_some() {

@@ -19,7 +19,7 @@ const MAX_REMOVALS: usize = 20_000;
 /// The changes of the offered instances.
 #[derive(Default)]
 pub(super) struct OfferLog {
-    /// Its random keys tell the cursors of this log from those of others.
+    /// Randomly keyed, so that cursors from another log are recognized.
     hasher: RandomState,
     changes: BTreeMap<u64, OfferChange>,
     /// The position of the latest change.
@@ -35,13 +35,13 @@ pub(super) struct OfferLog {
     mapping_sources: u64,
 }
 
-/// An instance that is offered, or was.
+/// An instance that was added to the offer, changed or removed.
 pub(super) struct OfferChange {
     pub(super) directory: ServiceDirectory,
     pub(super) entry: OfferedEntry,
     pub(super) is_removal: bool,
-    /// The revision of a Dubbo 3 instance whose document this site did not have. A document travels with instances,
-    /// so the instance is offered again when it arrives.
+    /// The revision of a Dubbo 3 instance whose metadata document was missing. Documents are only sent along with
+    /// instances, so the instance is offered again when its document arrives.
     undocumented: Option<String>,
 }
 
@@ -61,7 +61,7 @@ struct DirectoryRecord {
 pub(super) struct OfferCursor {
     /// A hash that identifies the log and the part of it that the follower sees.
     view: u64,
-    /// The end of the log when the follower began. It needs no earlier removal.
+    /// The end of the log when the follower started reading. Earlier removals do not concern the follower.
     began: u64,
     pub(super) position: u64,
 }
@@ -190,7 +190,7 @@ impl OfferLog {
             let mapped = self.mappings.get(&(id.namespace.to_string(), id.name.to_string()));
             interfaces = mapped.cloned().unwrap_or_default();
         }
-        // A mapping travels with instances, so they count as changed.
+        // Mappings are only sent along with instances, so a changed mapping marks the instances as changed.
         let has_new_interfaces = interfaces != record.interfaces;
         record.interfaces = interfaces;
 

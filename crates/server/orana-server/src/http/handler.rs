@@ -117,7 +117,7 @@ impl ConnectionHandler {
         }
         let method = request.method();
         let uri = request.uri();
-        // Without the accounts, no request can be checked.
+        // Requests cannot be authenticated until the accounts are loaded.
         let routes = match self.site.running() {
             Ok(routes) => routes,
             Err(reason) => return (protocol.respond_when_down)(uri.path(), &reason),
@@ -195,7 +195,7 @@ impl ConnectionHandler {
     }
 }
 
-/// Passes a request to its handler. If the handler of a reading request panics, the answer has status 500.
+/// Passes a request to its handler. A panic in a read-only request becomes a response with status 500.
 async fn dispatch(router: &Router, request: Request, only_reads: bool) -> Response {
     let uri = request.uri().clone();
     let handler = router.clone().oneshot(request);

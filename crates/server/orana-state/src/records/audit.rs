@@ -36,7 +36,7 @@ pub const USER_SCHEME: &str = "user";
 /// users and members.
 const SCHEDULED_BACKUP: [&str; 1] = ["latest"];
 
-/// An import has thousands of commands, and can run for days. It gets one entry in this time.
+/// An import has thousands of commands and can run for days, so it gets only one entry per interval.
 const IMPORT_ENTRY_INTERVAL: Duration = Duration::from_hours(1);
 /// The number of recent entries among which the entry of an import is searched.
 const MAX_SEARCHED_ENTRIES: usize = 100;
@@ -91,7 +91,7 @@ pub struct AuditEntry {
     pub session: Option<LeaseId>,
     /// The description.
     pub note: AuditNote,
-    /// The paths of the texts of which the command has written a version.
+    /// The paths of the configs for which the command wrote a new version.
     pub configs: Vec<Arc<str>>,
     /// Likewise for canary releases. Their history expires with this entry, but an undo leaves them alone.
     pub canaries: Vec<Arc<str>>,

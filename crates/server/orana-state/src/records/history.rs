@@ -25,21 +25,21 @@ pub const ATTRIBUTE_AREA_PATH: &str = Area::ConfigAttributes.path_prefix();
 /// The name of the record below a version that has its attributes.
 const VERSION_ATTRIBUTES: &str = "attributes";
 const AREA: &str = Area::ConfigHistory.name();
-/// Limits for one text. The two newest versions stay in any case, so that the last change can be undone.
+/// History limits per config. The two newest versions are always kept, so that the last change can be undone.
 const MAX_VERSIONS: usize = 100;
 const MAX_BYTES: usize = 8 << 20;
 const RETENTION: Duration = Duration::from_hours(90 * 24);
 
-/// One version of a text.
+/// One version of a config.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigVersion<'s> {
-    /// Counts the versions of this text from 1. The content from before the first recorded change has 0.
+    /// The version number, starting at 1. Content that predates the first recorded change is version 0.
     pub number: u64,
     /// The command that has written it.
     pub zxid: Zxid,
     /// When the version was written.
     pub at: Timestamp,
-    /// Empty if the text was deleted.
+    /// Empty if the config was deleted.
     pub data: &'s [u8],
     /// The record in [`Area::ConfigAttributes`]; empty if there was none.
     pub attributes: &'s [u8],
@@ -70,7 +70,7 @@ pub(crate) fn is_canary(path: &str) -> bool {
 }
 
 impl State {
-    /// The versions of the text at `path`, the newest one first.
+    /// The versions of the config at `path`, newest first.
     pub fn versions(&self, path: &str) -> impl Iterator<Item = ConfigVersion<'_>> + use<'_> {
         let versions = self.system_node(&[AREA, path]);
         let newest = versions.and_then(|versions| self.tree.node(versions).last_child.some());
@@ -88,19 +88,19 @@ impl State {
         })
     }
 
-    /// Whether a version of the text had an ACL. The node itself may be gone.
+    /// Whether any version of the config had an ACL, even if the node has since been deleted.
     pub fn has_protected_versions(&self, path: &str) -> bool {
         self.system_node(&[AREA, path])
             .is_some_and(|versions| self.tree.node(versions).aversion != 0)
     }
 
-    /// The paths of the deleted texts that still have versions, with the size of those in bytes.
+    /// The paths of the deleted configs that still have a history, each with the history's size in bytes.
     pub fn deleted_configs(&self) -> impl Iterator<Item = (&str, u64)> {
         let deleted = self.histories().filter(|(path, _)| self.stored_text(path).is_empty());
         deleted.map(|(path, versions)| (path, self.bytes_below(versions)))
     }
 
-    /// The path of each text with versions, and the node above those.
+    /// The path of each config that has a history, with the parent node of its versions.
     pub(crate) fn histories(&self) -> impl Iterator<Item = (&str, NodeSlot)> {
         let slots = self
             .system_node(&[AREA])
@@ -126,7 +126,7 @@ impl State {
         slot.and_then(|slot| self.tree.node(slot).data()).unwrap_or_default()
     }
 
-    /// Returns the path of the text, if the change has made a new version of it.
+    /// Records a new version if the change produced one, and returns the config's path in that case.
     pub(crate) fn record_version(&mut self, change: &TreeChange) -> Option<Arc<str>> {
         let of_attributes = change.path.strip_prefix(ATTRIBUTE_AREA_PATH);
         let path = of_attributes.unwrap_or(&change.path);
@@ -203,8 +203,8 @@ impl State {
         self.forget_system_node(version);
     }
 
-    /// Removes the versions that were written up to the command `through`. The last change of a text that
-    /// exists can still be undone.
+    /// Removes the versions written up to the zxid `through`. The last change to an existing config can still be
+    /// undone.
     pub(crate) fn forget_versions(&mut self, path: &str, through: Zxid) {
         let Some(versions) = self.system_node(&[AREA, path]) else {
             return;

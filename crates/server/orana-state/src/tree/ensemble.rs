@@ -17,7 +17,7 @@ pub const CONFIG_PATH: &str = "/zookeeper/config";
 /// The version of the node. ZooKeeper never counts its changes.
 const CONFIG_VERSION: i32 = -1;
 
-/// A member, as clients are told.
+/// A member as published to ZooKeeper clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EnsembleMember {
     /// The id of the member.
@@ -30,8 +30,7 @@ pub struct EnsembleMember {
     pub is_voter: bool,
 }
 
-/// The id of a member in the form that ZooKeeper's clients can read: a positive number of 64 bits with a
-/// sign.
+/// Converts a member ID to the positive signed 64-bit number that ZooKeeper clients expect.
 pub fn server_id(member: u64) -> i64 {
     (member & i64::MAX as u64) as i64
 }
@@ -73,7 +72,7 @@ fn split_address(address: &str) -> (String, u16) {
 }
 
 impl State {
-    /// Tells clients the members, unless they know them already. `index` is the position in the log.
+    /// Publishes the member list if it has changed. `index` is the log index of the membership entry.
     pub fn publish_members(&mut self, index: u64, members: &[EnsembleMember], changes: &mut Vec<TreeChange>) {
         let mut text = public_lines(members);
         let Some(slot) = self.tree.find(CONFIG_PATH).filter(|_| self.published_lines() != text) else {
@@ -93,7 +92,7 @@ impl State {
         changes.push(self.change(ChangeKind::DataSet, CONFIG_PATH.into(), acl, parent));
     }
 
-    /// Whether clients are told that this member votes, or are told no members at all.
+    /// Whether the published list shows this member as a voter, or is empty.
     pub fn has_published_vote(&self, member: u64) -> bool {
         let (text, start) = (self.published_lines(), format!("server.{}=", server_id(member)));
         text.is_empty()

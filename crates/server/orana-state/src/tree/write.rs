@@ -229,7 +229,7 @@ impl State {
         for name in siblings {
             let above_slot = self.tree.find(above).ok_or(RejectionReason::NoNode)?;
             if self.tree.child(above_slot, name.as_bytes()).is_none() {
-                // The node does not need this directory, so it is created even if this one is rejected.
+                // The node does not depend on this sibling directory, so a rejection is ignored.
                 let _ = create(self, &format!("{}/{name}", above.trim_end_matches('/')));
             }
         }

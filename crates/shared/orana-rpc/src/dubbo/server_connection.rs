@@ -83,7 +83,7 @@ struct SupervisedBuffers {
 enum ConnectionPhase {
     /// Requests are read and answered.
     Open(Arc<ConnectionHandle>),
-    /// The peer has sent invalid data. The calls before them have a short time to answer.
+    /// The peer sent invalid data. Calls that started earlier get a short time to respond.
     Draining(Arc<ConnectionHandle>),
     /// This side is closed. The peer has a short time to close its side.
     Closing,
@@ -405,7 +405,7 @@ enum ReadOutcome {
     Drained,
     /// The consumer must read responses first, or calls must start.
     Backpressure,
-    /// The next bytes are no frame.
+    /// The next bytes are not a valid frame.
     Invalid(String),
     Closed(String),
 }

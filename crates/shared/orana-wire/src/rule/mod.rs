@@ -61,7 +61,7 @@ pub mod limits {
     pub const OVERRIDES: usize = 10_000;
     /// Total size of the override URLs that a document is expanded to.
     pub const OVERRIDE_BYTES: usize = 8 << 20;
-    /// Remarks that are kept for one text.
+    /// Warnings that are kept for one document.
     pub const WARNINGS: usize = 32;
 }
 
@@ -70,7 +70,7 @@ pub mod limits {
 pub struct ParsedRule<T> {
     /// The outcome.
     pub outcome: RuleOutcome<T>,
-    /// Remarks for the author, for example unknown keys and values with an unexpected meaning.
+    /// Warnings for the author, for example about unknown keys and values with an unexpected meaning.
     pub warnings: Vec<RuleWarning>,
 }
 

@@ -100,7 +100,7 @@ impl NodeWatcher {
         Box::pin(self.read_list()).await
     }
 
-    /// Sets the watch and reads the children behind it.
+    /// Sets the watch and then reads the children.
     async fn read_list(&mut self) -> NodeUpdate {
         let server = Arc::clone(&self.server);
         let path = server.settings.path(&self.node);
@@ -148,7 +148,7 @@ fn is_unsupported(error: ReplyError) -> bool {
     )
 }
 
-/// Sets a persistent watch and reads the children behind it.
+/// Sets a persistent watch and then reads the children.
 async fn watch_children(client: &ZooKeeperClient, path: &str) -> Result<(ArmedWatch, Option<Vec<String>>), ReplyError> {
     // `join` polls in this order. So the watch is set first, and both take one round trip.
     let (watch, names) = join(client.watch_subtree(path), client.children(path)).await;

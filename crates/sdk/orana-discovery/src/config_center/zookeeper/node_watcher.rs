@@ -20,7 +20,7 @@ use crate::error::{RegistryError, RegistryErrorKind};
 /// The delay before a failed read is repeated.
 const READ_RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// Without an event, a text is watched and read again after about this time.
+/// Without an event, the watch is renewed and the content reread at roughly this interval.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
 
 /// A request to start a watch.
@@ -81,7 +81,7 @@ async fn watch_node(
     }
 }
 
-/// Sets a watch and reads the data behind it. The watch reports the next creation, change or deletion.
+/// Sets a watch and then reads the data. The watch reports the next creation, change or deletion.
 async fn watch_and_read(
     settings: &ZooKeeperSettings,
     client: &ZooKeeperClient,

@@ -13,9 +13,9 @@ use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, service_name};
 use crate::words::Sentence;
 
-/// A host can have hundreds of services. Those in danger come first.
+/// A host can have hundreds of services, so the page shows only this many, starting with those at risk.
 const SHOWN_SERVICES: usize = 12;
-/// The values of the field `for`, and the ends of the ids of their labels.
+/// The values of the `for` field, each with the suffix of its label's message ID.
 const DURATIONS: [(&str, &str); 5] = [
     ("", "hand"),
     ("exit", "exit"),

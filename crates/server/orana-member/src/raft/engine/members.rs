@@ -114,7 +114,7 @@ impl RaftEngine {
         membership.nodes().map(report).collect()
     }
 
-    /// The members, as clients are told. `None` while several voters are being changed.
+    /// The member list that is published to clients. `None` while several voters are being changed.
     pub(crate) fn ensemble(&self) -> Option<Vec<EnsembleMember>> {
         ensemble(self.metrics().membership_config.membership())
     }
@@ -169,7 +169,7 @@ impl RaftEngine {
         self.change_membership(change, false).await
     }
 
-    /// The position in the log of a change of several voters that lacks the second of its two steps.
+    /// The log index of a joint consensus change whose second step is still missing.
     pub(crate) fn half_change(&self) -> Option<u64> {
         let metrics = self.metrics();
         let (latest, committed) = (&metrics.membership_config, &metrics.committed_membership_config);

@@ -36,7 +36,7 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
-/// A follower works on no more drains at a time.
+/// The maximum number of drains that a follower tracks at once.
 pub(super) const MAX_OPEN_DRAINS: usize = 256;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
@@ -45,7 +45,7 @@ const MAX_SILENCE: Duration = Duration::from_secs(60);
 /// No record can be written without quorum, so a new leader first gives each follower this time to ask.
 const LEADER_GRACE: Duration = Duration::from_secs(60);
 
-/// The drain as far as the caller may know it. The address is no part of it.
+/// Describes the parts of a drain that the caller may see, which never include the address.
 fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
     let describe = |directory: &ServiceDirectory| DrainedDirectory {
         namespace: directory.namespace.to_string(),
@@ -215,7 +215,7 @@ impl Operations {
         followers.into_iter().map(describe).collect()
     }
 
-    /// How far a drain is at each follower.
+    /// The progress of a drain at each follower.
     pub(super) async fn observe_followers(&self, drain: &DrainRecord) -> Vec<FollowerDrain> {
         let mut followers = self.member.read(FollowerRecord::all);
         followers.retain(|follower| follower.may_hold_copies(drain));
@@ -228,7 +228,7 @@ impl Operations {
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }
 
-    /// Forgets the followers whose copies must have gone.
+    /// Forgets the followers whose copies must have expired by now.
     pub(crate) fn forget_abandoned_followers(&self, now: Timestamp) {
         let followers = self.member.read(FollowerRecord::all);
         self.followers.retain(&followers);

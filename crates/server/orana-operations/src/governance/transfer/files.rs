@@ -180,3 +180,27 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
     }
     Ok(exported)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_import_strips_a_folder_only_if_it_wraps_the_metadata_and_all_other_files() {
+        for (case, paths, expected) in [
+            ("not wrapped", ".metadata.yml G/a", ".metadata.yml G/a"),
+            ("wrapped", "x/.metadata.yml x/G/a", ".metadata.yml G/a"),
+            ("the older layout", "x/.meta.yml x/G/a", ".meta.yml G/a"),
+            ("zipped on macOS", "x/.meta.yml x/G/a __MACOSX/x/a", ".meta.yml G/a"),
+            ("a group without metadata", "G/a G/b", "G/a G/b"),
+            ("a file outside the folder", "x/.meta.yml xy/a", "x/.meta.yml xy/a"),
+        ] {
+            let files = paths.split(' ').map(|path| ArchiveFile {
+                path: path.to_owned(),
+                data: Vec::new(),
+            });
+            let kept = without_wrapping(files.collect()).into_iter().map(|file| file.path);
+            assert_eq!(Vec::from_iter(kept).join(" "), expected, "{case}");
+        }
+    }
+}

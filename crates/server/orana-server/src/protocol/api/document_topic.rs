@@ -18,10 +18,10 @@ use crate::http::ApiError;
 
 const MAX_REASON_BYTES: usize = 300;
 
-/// A document that one client follows.
+/// One client's subscription to a document.
 pub(super) struct DocumentTopic {
     listener: Arc<DocumentListener>,
-    /// The latest reading, unless the client has it.
+    /// The latest version, if it has not been sent to the client yet.
     unsent: Option<StoredDocument>,
     _subscription: Option<ConfigSubscription>,
 }
@@ -31,7 +31,7 @@ struct DocumentListener {
     member: MemberHandle,
     document: Document,
     client: ConfigClient,
-    /// Lacks what depends on the progress.
+    /// The fields that do not depend on what the client has received or rejected.
     description: ConfigListener,
     progress: Mutex<ClientProgress>,
 }
@@ -126,13 +126,13 @@ impl DocumentTopic {
         })
     }
 
-    /// Returns the revision that the client must get. It has the revision `sent`.
+    /// Rereads the document and returns the revision to send. `sent` is the revision that the client already has.
     pub(super) fn read(&mut self, sent: Option<i64>) -> i64 {
         let listener = &self.listener;
         let has_quorum = listener.member.has_quorum();
         listener.member.read(|state| {
             let selected = listener.select(state);
-            // The others may have rolled this release back, and the client may already know that.
+            // The other members may have rolled this release back, and the client may already know that.
             if let Some(sent) = sent.filter(|_| selected.canary.is_some() && !has_quorum) {
                 return sent;
             }

@@ -291,7 +291,7 @@ pub(super) fn reply(queue: &mut ResponseQueue, xid: i32, reply_kind: &ReplyKind,
     }
 }
 
-/// Answers a `sync`. The client wants all events first.
+/// Responds to a `sync`, after all pending events.
 pub(super) fn sync_reply(queue: &mut ResponseQueue, xid: i32, zxid: i64, path: Option<&str>) {
     queue.release_held_events();
     match path {

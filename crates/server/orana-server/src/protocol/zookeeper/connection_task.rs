@@ -136,7 +136,7 @@ pub(super) async fn serve(opened: OpenedConnection, adapter: Arc<ZooKeeperAdapte
         timer: None,
     };
     let reason = task.run().await;
-    // Whether the client must receive all output that the socket has accepted.
+    // Whether to close gracefully, so that the client receives everything already written to the socket.
     let end_stream = matches!(
         reason,
         CloseReason::Finished | CloseReason::Protocol(_) | CloseReason::Stopping
@@ -204,8 +204,8 @@ impl ConnectionTask {
         }
     }
 
-    /// The time at which a stopping server reads no further requests. The protocol has no shutdown message,
-    /// so a request that crosses the end of the connection fails. A pause of the client is the safest moment.
+    /// When a stopping server stops reading requests. The protocol has no shutdown message, so a request in flight at
+    /// the close fails. The safest moment to close is while the client is idle.
     fn stop_time(&self) -> Option<Instant> {
         let deadline = self.adapter.stop_deadline()?;
         Some(deadline.min(self.progress + DRAIN_IDLE_TIMEOUT))
@@ -325,7 +325,7 @@ impl ConnectionTask {
         self.handshake_done && status.close_state == CloseState::Open && self.connection.session.get().is_none()
     }
 
-    /// Deadline of a closing connection. It moves on as long as the client reads.
+    /// The deadline of a closing connection, which is extended as long as the client keeps reading.
     fn flush_deadline(&self) -> Instant {
         self.closing_since
             .map_or(self.progress, |closing| closing.max(self.progress))

@@ -99,7 +99,7 @@ impl ClientConnection {
         let decision = session::decide_connect(&self.adapter.member, &self.adapter.config, &request);
         let needs_latest_state = match decision {
             ConnectDecision::ClientAhead | ConnectDecision::SessionExpired => true,
-            // The claim is rejected unless it follows the one that another member has just committed.
+            // Catch up first: a claim is rejected if it misses one that another member has just committed.
             ConnectDecision::Resumed(_) => self.adapter.member.has_quorum(),
             _ => false,
         };
@@ -169,8 +169,8 @@ impl ClientConnection {
         member.claim_lease(lease);
     }
 
-    /// Whether this member may lack writes that another one has acknowledged. Then it applies them first, and
-    /// wakes the connection task.
+    /// Whether this member may be missing writes that another member has acknowledged. If so, it catches up in the
+    /// background and then wakes the connection task.
     fn is_behind(self: &Arc<Self>, session: LeaseId) -> bool {
         if !self.adapter.member.has_other_members() || self.is_caught_up.load(Acquire) {
             return false;
@@ -194,8 +194,8 @@ impl ClientConnection {
         matches!(tokio::time::timeout(CATCH_UP_TIMEOUT, catching_up).await, Ok(Ok(())))
     }
 
-    /// A session that was opened during an outage enters the log a moment after it, and the answer "expired"
-    /// is final for a client. Returns false if it is still unknown whether the session exists.
+    /// Waits for a session that was opened without quorum to reach the log, because a client treats "expired" as final.
+    /// Returns false if it is still unknown whether the session exists.
     async fn wait_for_unwritten(&self, session: LeaseId) -> bool {
         let member = &self.adapter.member;
         let is_uncertain = || session.0 != 0 && member.find_lease(session).is_none() && !member.has_stable_quorum();
@@ -408,7 +408,7 @@ impl ClientConnection {
                     );
                     answered += 1;
                 } else {
-                    // No write will continue the queue, so the connection task must.
+                    // No pending write will advance the queue, so the connection task has to.
                     queue.needs_advance |= queue.is_backlogged();
                     queue.defer(DeferredRequest::Read {
                         frame: read.frame.into(),

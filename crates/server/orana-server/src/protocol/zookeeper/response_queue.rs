@@ -26,7 +26,7 @@ use super::stats::ResponseSizes;
 
 /// Minimum size of a body that is shared instead of copied.
 const MIN_SHARED_BYTES: usize = 2048;
-/// A larger buffer is not used again. A provider registers everything at its start, and is idle afterwards.
+/// Larger buffers are freed instead of reused, because a provider registers everything at startup and then idles.
 const MAX_KEPT_BYTES: usize = 16 << 10;
 /// If more bytes are queued for a client, the server stops reading and answering its requests.
 pub(super) const READ_PAUSE_BYTES: usize = 1 << 20;
@@ -111,7 +111,7 @@ pub(super) struct ResponseQueue {
     pub(super) errors: u64,
     /// When the oldest event in `sent` was caused.
     pub(super) events_since: Option<Instant>,
-    /// The same for `held`.
+    /// Like `events_since`, for the events in `held`.
     held_since: Option<Instant>,
     /// The connection task must continue the queue: a write failed where the state was not accessible, or
     /// the client had to read first.
@@ -401,7 +401,7 @@ impl ResponseQueue {
     }
 }
 
-/// Recipes such as locks get the other codes in their normal work.
+/// The other error codes are routine for recipes such as locks, so they do not count as failures.
 fn is_failure(code: ErrorCode) -> bool {
     use ErrorCode as E;
     !matches!(

@@ -37,7 +37,7 @@ pub(super) enum ConnectDecision {
     New { grant: CommandAction, timeout_ms: u32 },
     /// Resume an existing session.
     Resumed(SessionLease),
-    /// The session is about to end. It continues if the leader changes before.
+    /// The session is being revoked, but survives if the leader changes first.
     Ending,
     /// The session is unknown, has expired, or is older than a restore.
     SessionExpired,

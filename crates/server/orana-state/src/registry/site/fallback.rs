@@ -143,7 +143,7 @@ impl State {
         groups.iter().copied().map(decide).collect()
     }
 
-    /// Those of `groups` in which no local instance is serving. Usually the first entry ends the search.
+    /// The `groups` that have no serving local instance. The search usually stops at the first entry.
     fn unserved_groups<'g>(&self, directory: &ServiceDirectory, mut groups: BTreeSet<&'g str>) -> BTreeSet<&'g str> {
         for (entry, kind) in self.local_entries(directory) {
             if groups.is_empty() {
@@ -168,8 +168,8 @@ impl State {
         })
     }
 
-    /// The copies of a group whose address is a local instance of it, too. That is one instance, and its local
-    /// registration says whether it is serving.
+    /// The copies that have the same address as a local instance in their group. Both are the same instance, so the
+    /// local registration decides whether it is serving.
     fn copies_at_local_addresses(&self, directory: &ServiceDirectory, group: NodeSlot) -> BTreeSet<NodeSlot> {
         let name = self.tree.node(group).system_name();
         let mut local: Vec<_> = self.local_entries(directory).collect();

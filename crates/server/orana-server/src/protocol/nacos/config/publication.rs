@@ -21,13 +21,13 @@ const MAX_GROUP_BYTES: usize = 128;
 /// The types that Nacos knows.
 const FORMATS: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
 
-/// The kind of client that publishes, which decides whether a default value counts as named.
+/// The kind of client that publishes, which decides whether a default value counts as explicitly set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Publisher {
     /// A client library, which fills in what its caller omitted: Java sends `type=text`, and Go and Python send
     /// empty strings.
     Sdk,
-    /// A script or a console, which means every parameter that it sends.
+    /// A script or a console, whose parameters are all intentional.
     Tool,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn namespace(tenant: &str) -> &str {
     }
 }
 
-/// The release for `tag`, even if the client has another one. Without a tag: the one for the client.
+/// The release for `tag`, whatever the client's own tag is. Without `tag`, the release that the client gets.
 pub(crate) fn find_release<'c>(config: &'c Config, client: &ConfigClient, tag: &str) -> Option<Release<'c>> {
     if tag.is_empty() {
         return config.release_for(client);
@@ -79,7 +79,7 @@ pub(crate) fn format_of(version: &Version) -> &str {
     }
 }
 
-/// Publishes a text. Its attributes have the names of the HTTP parameters.
+/// Publishes content. The attributes are keyed by the names of the HTTP parameters.
 pub(crate) async fn publish(
     catalog: &Catalog,
     caller: &Caller,
@@ -98,7 +98,7 @@ pub(crate) async fn publish(
     Ok(catalog.publish(caller, id, &translated).await?)
 }
 
-/// Removes a configuration, or its canary release for `audience`. An unknown one is no error.
+/// Deletes a config, or its canary release for `audience`. Succeeds even if there is nothing to delete.
 pub(crate) async fn remove(
     catalog: &Catalog,
     caller: &Caller,
@@ -129,7 +129,7 @@ fn audience(parameters: &BTreeMap<String, String>) -> Option<Audience> {
     }
 }
 
-/// Decides what a publish request names.
+/// Builds a patch from the fields that a publish request explicitly sets.
 fn to_patch(content: String, parameters: &BTreeMap<String, String>, publisher: Publisher) -> ConfigPatch {
     let named = |name: &str| {
         let value = parameters.get(name)?;

@@ -11,7 +11,7 @@ use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
 
 use super::registration::is_cluster_name;
 
-/// Clients ask again after this time, in milliseconds: those without pushes, and the others.
+/// The polling intervals, in milliseconds, for clients without and with pushes.
 const POLL_MS: u32 = 3000;
 const REFRESH_MS: u32 = 10_000;
 
@@ -23,7 +23,7 @@ pub(crate) struct InstanceFilter {
     pub(crate) healthy_only: bool,
 }
 
-/// The name of the service in an answer, and how long the answer is valid.
+/// How a response spells the service name, which also determines the polling interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameStyle {
     /// `GROUP@@NAME`, over HTTP.
@@ -43,7 +43,7 @@ pub(crate) struct NamedInstance {
     pub(crate) weight: f64,
     pub(crate) healthy: bool,
     pub(crate) enabled: bool,
-    /// False if only the lists for operators have it.
+    /// False if the instance appears only in the lists for operators.
     pub(crate) is_sent_to_consumers: bool,
     pub(crate) ephemeral: bool,
     pub(crate) metadata: BTreeMap<String, String>,
@@ -68,7 +68,7 @@ impl InstanceFilter {
         has_cluster && (!self.healthy_only || instance.healthy)
     }
 
-    /// Identifies the answer to this filter.
+    /// The cache key of the response for this filter.
     pub(super) fn format_name(&self, service: &ServiceId, style: NameStyle, format: &str) -> String {
         let style = match style {
             NameStyle::Grouped => "g",
