@@ -14,7 +14,7 @@ use crate::cargo_command::{self, run};
 use crate::doctor::{self, RequiredBy};
 use crate::{dist, fuzz, install, package, paths};
 
-const GOLDEN_LOG: &str = "crates/server/orana-state/tests/golden/log.txt";
+const GOLDEN_DATA: &str = "crates/orana-cli/tests/golden/0.1.0.tar.gz";
 
 /// The parts of tier 3. Each one runs alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -111,11 +111,11 @@ fn run_upgrades(topic: Option<&str>) -> Result<()> {
     run(&mut nextest)
 }
 
-/// Builds the commit that froze the formats, which is the one that added the golden log.
+/// Builds the commit that froze the formats, which is the one that recorded the first golden data directory.
 fn build_baseline() -> Result<PathBuf> {
     let git = || cargo_command::in_repository("git");
-    let added = cargo_command::output(git().args(["log", "--diff-filter=A", "--format=%H", "--", GOLDEN_LOG]))?;
-    let commit = added.lines().last().context("no commit adds the golden log")?;
+    let commits = cargo_command::output(git().args(["log", "--format=%H", "--", GOLDEN_DATA]))?;
+    let commit = commits.lines().next().context("no commit has the golden data")?;
     let is_shallow = cargo_command::output(git().args(["rev-parse", "--is-shallow-repository"]))?;
     ensure!(
         is_shallow.trim() == "false",

@@ -274,6 +274,50 @@ fn a_denied_config_is_an_answer_and_leaves_the_others_alone() {
 }
 
 #[tier(interop)]
+fn a_lagging_member_without_quorum_replaces_neither_a_value_nor_its_snapshot() {
+    run_scenario("live-config-lagging", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let (lagging, other) = (cluster.ports[2], cluster.ports[0]);
+        let addresses = [
+            format!("orana://127.0.0.1:{}?backup=127.0.0.1:{}", lagging.http, other.http),
+            format!("nacos://127.0.0.1:{}?backup=127.0.0.1:{}", lagging.nacos, other.nacos),
+        ];
+        let start = |address: &String| -> Result<_> {
+            let program = Program::start(address, scenario.dir())?;
+            Ok((program.load()?, program))
+        };
+        cluster.members.kill(&[2])?;
+        eventually(TIMEOUT, || {
+            Program::start(&addresses[0], scenario.dir())?.publish("size: 60")
+        })?;
+        let running = addresses.iter().map(start).collect::<Result<Vec<_>>>()?;
+
+        cluster.members.kill(&[0, 1])?;
+        cluster.members.restart(&[2])?;
+        let mut restarted = Vec::new();
+        for address in &addresses {
+            restarted.push(eventually(TIMEOUT, || {
+                let (settings, program) = start(address)?;
+                let error = settings.error().context("no error")?.to_string();
+                ensure!(
+                    error.contains("may be out of date") && settings.current().size == 60,
+                    "{error}"
+                );
+                Ok((settings, program))
+            })?);
+        }
+        for (settings, _) in &running {
+            wait_for_size(settings, 60)?;
+        }
+
+        cluster.members.restart(&[0, 1])?;
+        restarted
+            .iter()
+            .try_for_each(|(settings, _)| wait_for_size(settings, 60))
+    });
+}
+
+#[tier(interop)]
 fn a_rejected_config_is_shown_to_operators_and_rolls_back() {
     run_scenario("live-config-rollout", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;

@@ -53,10 +53,12 @@ fn check_namespace(writer: &str, reader: &str, namespace: &str, mode: RegisterMo
     runtime.block_on(shop.configs()?.publish("shop.yaml", "size: 50"))?;
 
     let web = application("web", reader, namespace)?;
+    let in_default_group = application("web", reader, &format!("{namespace}&group=DEFAULT_GROUP"))?;
     eventually(TIMEOUT, || {
         runtime.block_on(async {
             ensure!(web.consumer().refer::<GreeterClient>().await?.name().await? == namespace);
             ensure!(web.instances("pay").await?.choose()?.port() == 1);
+            ensure!(in_default_group.instances("pay").await?.choose()?.port() == 1);
             ensure!(web.configs()?.get("shop.yaml").await?.as_deref() == Some("size: 50"));
             Ok(())
         })
@@ -88,6 +90,7 @@ fn no_error_about_an_address_shows_a_part_of_its_password() -> Result<()> {
         "QQ/password=QQ",
         "QQ@QQ/QQ",
         "77?QQ",
+        "77?QQ=QQ",
         "77#QQ",
     ] {
         let address = format!("nacos://me:{password}@127.0.0.1:1");

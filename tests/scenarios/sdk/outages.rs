@@ -10,6 +10,7 @@ use axum::Router;
 use axum::routing::get;
 use orana::Application;
 use orana::instance::HttpClient;
+use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::faults::tcp_proxy::TcpProxy;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
@@ -48,6 +49,44 @@ fn both_kinds_of_services_survive_the_outages_of_zookeeper() {
 #[tier(interop)]
 fn both_kinds_of_services_survive_the_outages_of_eureka() {
     run_table("eureka");
+}
+
+#[tier(basic)]
+fn a_caller_that_reconnects_does_not_retain_a_drained_instance() {
+    run_scenario("sdk-outages-drain", 0, |scenario| {
+        let registry = Registry::start(scenario, "orana", "drain")?;
+        let provider = Provider::start(&registry.address(""))?;
+        let (proxy, proxied) = registry.proxied_address()?;
+        let caller = Caller::start(&format!("{proxied}&recovery-grace=600000"))?;
+        caller.wait_for(&provider)?;
+
+        proxy.cut();
+        AdminClient::new(registry.port()).command("drain 127.0.0.1 --force")?;
+        proxy.restore();
+
+        eventually(TIMEOUT, || {
+            ensure!(caller.call_dubbo().is_err() && caller.call_http().is_err());
+            Ok(())
+        })
+    });
+}
+
+#[tier(interop)]
+fn the_first_call_waits_for_a_slow_registry() {
+    run_scenario("sdk-outages-slow", 0, |scenario| {
+        let mut registry = Registry::start(scenario, "orana", "slow")?;
+        let address = format!("orana://127.0.0.1:{}?file-cache=false", registry.port());
+        let _provider = Provider::start(&address)?;
+        let caller = Caller::start(&format!("{address}&check=false"))?;
+
+        registry.cluster.members.pause(0)?;
+        thread::scope(|scope| {
+            let call = scope.spawn(|| caller.call_http());
+            thread::sleep(Duration::from_secs(1));
+            registry.cluster.members.resume(0)?;
+            call.join().ok().context("a panic")?.map(drop)
+        })
+    });
 }
 
 fn run_table(scheme: &'static str) {

@@ -213,6 +213,7 @@ fn describe(change: &ChangeResult, outcome: &str) -> String {
         }
     }
     lines.push(match &change.id {
+        Some(_) if change.writes.is_empty() => format!("{outcome}; the content is unchanged"),
         Some(id) => format!(
             "{outcome} in {}; undo it with `orana undo {id}`",
             changed_namespaces(change)

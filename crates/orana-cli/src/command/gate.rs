@@ -7,6 +7,7 @@ use orana_api::gates::{DeleteGate, Gate, GateSettings, ListGates, SetGate};
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
+use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 /// The arguments of `orana gate`.
@@ -68,12 +69,10 @@ struct SetArgs {
     exempt: bool,
 }
 
-impl SubjectArgs {
-    fn describe(&self, namespace: &str) -> String {
-        match &self.service {
-            Some(service) => format!("`{service}` in namespace `{namespace}`"),
-            None => format!("all services in namespace `{namespace}`"),
-        }
+fn describe_subject(service: Option<&str>, namespace: &str) -> String {
+    match service {
+        Some(service) => format!("`{service}` in namespace `{namespace}`"),
+        None => format!("all services in namespace `{namespace}`"),
     }
 }
 
@@ -86,7 +85,6 @@ impl GateCommand {
                 let namespace = self
                     .namespace
                     .of_subject(client, arguments.subject.service.as_deref())?;
-                let message = format!("set the readiness gate of {}", arguments.subject.describe(&namespace));
                 let request = SetGate {
                     namespace,
                     service: arguments.subject.service,
@@ -100,11 +98,21 @@ impl GateCommand {
                         min_serving_percent: arguments.min_serving_percent,
                     },
                 };
-                client.report(&client.send(&request)?, &message)
+                let result = client.send(&request)?;
+                let subject = describe_subject(result.service.as_deref(), &request.namespace);
+                if result.is_unknown_service {
+                    print::note(format_args!(
+                        "warning: there is no service {subject} yet; check the name with `orana service list`"
+                    ));
+                }
+                client.report(&result, &format!("set the readiness gate of {subject}"))
             }
             GateAction::Delete(subject) => {
                 let namespace = self.namespace.of_subject(client, subject.service.as_deref())?;
-                let message = format!("deleted the readiness gate of {}", subject.describe(&namespace));
+                let message = format!(
+                    "deleted the readiness gate of {}",
+                    describe_subject(subject.service.as_deref(), &namespace)
+                );
                 let service = subject.service;
                 client.report(&client.send(&DeleteGate { namespace, service })?, &message)
             }

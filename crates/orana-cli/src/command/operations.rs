@@ -14,6 +14,7 @@ use crate::args::grammar::parse_time;
 use crate::args::namespace_args::{AllNamespacesArgs, ClusterWideArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
+use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 /// The verbs of `orana event`.
@@ -271,7 +272,11 @@ fn events(arguments: EventArgs) -> Result<(), CommandError> {
         ])
     });
     let headings = ["TIME", "TYPE", "EVENT", "BY", "NAMESPACE", "DELIVERY"];
-    client.print_rows(&timeline, headings, rows, Some(timeline.page.total))
+    client.print_rows(&timeline, headings, rows, Some(timeline.page.total))?;
+    if timeline.events.len() == arguments.period.limit as usize && !client.is_structured() {
+        print::note("there may be older events; raise `--limit`, or use `--until`");
+    }
+    Ok(())
 }
 
 fn watch_audit(arguments: &AuditWatchArgs) -> Result<(), CommandError> {

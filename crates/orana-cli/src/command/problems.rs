@@ -88,6 +88,12 @@ impl ListArgs {
         if !self.muted && !overview.muted.is_empty() && !self.client.is_structured() {
             print::note("some problems are muted; `--muted` lists them");
         }
+        if overview.omitted_problems > 0 && !self.client.is_structured() {
+            let count = overview.omitted_problems;
+            print::note(format_args!(
+                "{count} more are not listed, because a namespace has too many problems of one kind"
+            ));
+        }
         if self.check
             && problems
                 .iter()

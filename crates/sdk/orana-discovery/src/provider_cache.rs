@@ -46,6 +46,9 @@ pub(crate) struct ProviderCache {
     /// The newest session seen so far.
     epoch: Option<u64>,
     connection: ConnectionHistory,
+    /// Whether the registry is known to have kept its data. A missing provider was then removed on purpose, for example
+    /// by a drain, and gets no grace period.
+    pub(crate) is_data_kept: bool,
 }
 
 /// What has happened to the connection.
@@ -87,6 +90,7 @@ impl ProviderCache {
             origin: None,
             epoch: None,
             connection: ConnectionHistory::Unbroken,
+            is_data_kept: false,
         }
     }
 
@@ -135,6 +139,7 @@ impl ProviderCache {
             })
         });
         let reason = match (cached.epoch, &self.connection) {
+            _ if self.is_data_kept => None,
             (Some(before), _) if Some(before) != epoch => Some((RetainReason::NewSession, now)),
             (Some(_), ConnectionHistory::Lost) => Some((RetainReason::Reconnect, now)),
             (Some(_), ConnectionHistory::Restored { at }) => Some((RetainReason::Reconnect, *at)),

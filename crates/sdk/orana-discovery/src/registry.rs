@@ -165,6 +165,25 @@ impl Registry {
         }
     }
 
+    /// Waits until the registry has answered an existing subscription to `url`: with `check` for `timeout`, otherwise for
+    /// `unchecked_limit` or until the first failure.
+    #[cfg(feature = "service-discovery-registry")]
+    pub(crate) async fn wait_for_answer(
+        &self,
+        url: &ServiceUrl,
+        unchecked_limit: std::time::Duration,
+    ) -> Result<(), RegistryError> {
+        let (shared, settings) = (&self.0.shared, self.settings());
+        let query = ServiceQuery::from_url(url)?;
+        let watch = shared.state.lock().watches.find(&query).cloned();
+        let progress = watch.ok_or_else(|| shared.closed_error())?.progress.subscribe();
+        let limit = match settings.check {
+            true => settings.timeout,
+            false => settings.timeout.min(unchecked_limit),
+        };
+        shared.wait(progress, Instant::now() + limit, settings.check).await
+    }
+
     /// Returns the URLs that match `query`, without a subscription. Uses the result of an existing
     /// subscription, otherwise asks the registry. If the registry does not respond, returns the last
     /// result from memory or disk.

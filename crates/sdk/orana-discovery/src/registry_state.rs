@@ -265,6 +265,8 @@ fn apply_snapshots(
     let mut changed = false;
     let mut next = first.or_else(|| receiver.try_recv());
     while let Some(snapshot) = next {
+        let grace = shared.policy.settings.recovery_grace;
+        subscription.cache.lock().is_data_kept = shared.policy.backend.has_kept_data(grace);
         if snapshot.skipped.count > 0 && snapshot.skipped != *skipped {
             *skipped = snapshot.skipped.clone();
             let first = skipped.first.as_deref().unwrap_or_default();

@@ -12,6 +12,8 @@
 //! ```
 #![allow(clippy::print_stdout, reason = "an example prints its results")]
 
+use std::time::Duration;
+
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::{Router, routing::get};
@@ -42,7 +44,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let registry = std::env::var("ORANA_REGISTRY").unwrap_or("orana://127.0.0.1:7710?check=false".into());
     let app = Application::new("shop").registry(&registry)?;
     let settings = app.config::<Settings>("shop.yaml").await?;
-    let http = app.http_client(reqwest::Client::new());
+    let client = reqwest::Client::builder().connect_timeout(Duration::from_secs(2));
+    let http = app.http_client(client.build()?);
 
     let router = Router::new()
         .route("/size", get(size).with_state(settings))

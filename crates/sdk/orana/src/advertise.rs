@@ -1,7 +1,8 @@
 //! Selects the address that a provider advertises.
 //!
 //! In this order: the address set in code, Dubbo's environment variables, the listen address, the local
-//! address of the route to a registry. Loopback addresses and the Docker bridge are not selected,
+//! address of the route to a registry, or of the default route if no registry's name resolves.
+//! Loopback addresses and the Docker bridge are not selected,
 //! because other hosts cannot reach them. Loopback is used if the registry itself is on loopback, or
 //! if no other process reads the registry.
 
@@ -32,6 +33,8 @@ pub(crate) struct AddressSources {
     pub(crate) listening: Option<IpAddr>,
     /// The network route to each registry.
     pub(crate) routes: Vec<RegistryRoute>,
+    /// Stands in if there is no such route. The name of a headless Kubernetes Service does not resolve during an outage.
+    pub(crate) default_route: Option<RegistryRoute>,
     /// Whether other processes read the registrations: there is a registry, and it is not only in
     /// memory.
     pub(crate) shared: bool,
@@ -72,6 +75,7 @@ pub(crate) async fn advertised_address(
         environment: variables.host,
         listening: Some(listening.ip()),
         routes: routes.into_iter().flatten().collect(),
+        default_route: default_route(),
         shared: registries.iter().any(is_shared),
     };
     let no_address = || SetupError::invalid(NO_ADDRESS).with_subject(format!("a server at {listening}"));
@@ -113,7 +117,8 @@ pub(crate) fn choose_host(known: &AddressSources) -> Option<String> {
         let reachable = !listening.is_loopback() || local_registry || known.routes.is_empty();
         return reachable.then(|| host_text(listening));
     }
-    if let Some(route) = known.routes.iter().find(|route| is_usable(route)) {
+    let fallback = known.default_route.filter(|_| known.shared && known.routes.is_empty());
+    if let Some(route) = known.routes.iter().chain(&fallback).find(|route| is_usable(route)) {
         return Some(host_text(route.from));
     }
     let local = known.routes.iter().find(|route| route.to.is_loopback());
@@ -136,7 +141,16 @@ pub(crate) async fn route_to(url: &ServiceUrl) -> Option<RegistryRoute> {
     let host = url.host()?;
     let port = url.port().unwrap_or(9);
     let known = lookup_host((host.trim_matches(['[', ']']), port));
-    let to: SocketAddr = timeout(RESOLVE_TIMEOUT, known).await.ok()?.ok()?.next()?;
+    look_up_route(timeout(RESOLVE_TIMEOUT, known).await.ok()?.ok()?.next()?)
+}
+
+/// The route to addresses that are reserved for documentation, and so have no route of their own. Sends no packet.
+pub(crate) fn default_route() -> Option<RegistryRoute> {
+    look_up_route((Ipv4Addr::new(203, 0, 113, 1), 9).into())
+        .or_else(|| look_up_route((Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1), 9).into()))
+}
+
+fn look_up_route(to: SocketAddr) -> Option<RegistryRoute> {
     let any: IpAddr = match to {
         SocketAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
         SocketAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
@@ -191,6 +205,7 @@ mod tests {
             environment: Some("variable".to_owned()),
             listening: Some("10.1.1.1".parse().unwrap()),
             routes: vec![route("10.2.2.2", "10.9.9.9")],
+            default_route: Some(route("10.3.3.3", "203.0.113.1")),
             shared: true,
         }
     }
@@ -205,6 +220,8 @@ mod tests {
         assert_eq!(choose_host(&known).unwrap(), "10.1.1.1");
         known.listening = Some("0.0.0.0".parse().unwrap());
         assert_eq!(choose_host(&known).unwrap(), "10.2.2.2");
+        known.routes.clear();
+        assert_eq!(choose_host(&known).unwrap(), "10.3.3.3");
     }
 
     #[test]

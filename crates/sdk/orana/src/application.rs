@@ -298,7 +298,7 @@ impl Application {
         Consumer::new(self.clone())
     }
 
-    /// Follows the instances of a plain service, such as an HTTP server, in the first registry without
+    /// Follows the instances of a plain service, such as an HTTP server, in all registries without
     /// `subscribe=false`: `orana://`, `zookeeper://`, `nacos://` or `eureka://`.
     ///
     /// ```
@@ -317,22 +317,26 @@ impl Application {
     /// ```
     ///
     /// # Errors
-    /// There is no such registry. Or it is unreachable, the cache file has no list, and the address lacks `check=false`.
+    /// There is no such registry. Or all are unreachable, no cache file has a list, and an address lacks `check=false`.
     pub async fn instances(&self, service: &str) -> Result<InstanceWatch, SetupError> {
-        let registries = self.registries_with("subscribe")?;
-        let registry = registries.first().ok_or_else(|| no_registry(service))?;
+        let mut registries = self.registries_with("subscribe")?;
+        if registries.is_empty() {
+            return Err(no_registry(service));
+        }
         // The name selects the cache file.
-        let named = registry.edit().set_if_absent("application", &self.name).build();
-        let lists = self.plain_services.watch(&named, service).await;
+        for url in &mut registries {
+            *url = url.edit().set_if_absent("application", &self.name).build();
+        }
+        let lists = self.plain_services.watch(&registries, service).await;
         let lists = lists.map_err(|error| registry_error(service, error))?;
-        Ok(InstanceWatch::new(ServiceLocation::new(service, registry), lists))
+        Ok(InstanceWatch::new(ServiceLocation::new(service, &registries), lists))
     }
 
     /// Registers an instance of a plain service in all registries without `register=false`, until the result
     /// is dropped. [`Application::instances`] has an example.
     ///
     /// # Errors
-    /// There is no such registry, or the instance is invalid. Or a registry is unreachable or rejects the instance, and its
+    /// There is no such registry, or the instance is invalid. Or each registry is unreachable or rejects the instance, and an
     /// address lacks `check=false`. With that parameter, the registration is tried until it succeeds.
     pub async fn register_instance(&self, instance: &ServiceInstance) -> Result<InstanceRegistration, SetupError> {
         self.register_instance_in(self.registries_for_instance(instance.service())?, instance)

@@ -53,13 +53,13 @@ pub use orana_state::CorruptRecord;
 pub use service::{
     ClusterSettings, Consumer, ConsumerGroup, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector,
     Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
-    protected_spelling,
+    cluster_of_zone, is_cluster_name, protected_spelling, selects_cluster,
 };
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;
 pub use subscriber::clients::{
-    ClientCollector, ClientReport, ClientScope, CollectedClient, MemberClients, ReportedClient, SubscriptionEntry,
-    SubscriptionTarget,
+    ClientCollector, ClientReport, ClientScope, CollectedClient, DeliveryReceipt, MemberClients, ReportedClient,
+    SubscriptionEntry, SubscriptionTarget,
 };
 pub use subscriber::{
     ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberIndex,

@@ -11,6 +11,11 @@ export function showLocalTimes(root) {
     element.title = time.toLocaleString(language, { dateStyle: 'medium', timeStyle: 'long' });
     element.textContent = time.toLocaleString(language, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23', ...seconds, ...day });
   }
+  for (const heading of root.querySelectorAll('[data-days]')) {
+    const days = new Intl.DateTimeFormat(language, { weekday: 'long', month: 'short', day: 'numeric' });
+    heading.textContent = days.formatRange(...heading.dataset.days.split(' ').map(Number));
+  }
+  for (const zone of root.querySelectorAll('[data-zone]')) zone.textContent = Intl.DateTimeFormat().resolvedOptions().timeZone;
 }
 
 export async function parse(response) {

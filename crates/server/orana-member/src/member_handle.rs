@@ -21,7 +21,7 @@ use crate::limits::state_limit::StateUsage;
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::local_member::{LocalMember, MemberStatus};
 use crate::pacing::PushPacer;
-use crate::peer::{MemberId, PeerService};
+use crate::peer::{ClusterId, MemberId, PeerService};
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
 use crate::runtime::supervisor::TaskMonitor;
@@ -158,6 +158,12 @@ impl MemberHandle {
     /// can still fail.
     pub fn find_lease(&self, id: LeaseId) -> Option<Arc<LeaseDeadline>> {
         self.local.replica.lease_deadlines.get(id)
+    }
+
+    /// The ID of the cluster. A standalone server uses its member ID, which also lasts as long as its data.
+    pub fn cluster_id(&self) -> ClusterId {
+        let hello = self.local.cluster.hello();
+        hello.cluster.unwrap_or(ClusterId(hello.member.0))
     }
 
     /// Whether a quorum is connected, as far as this member knows.

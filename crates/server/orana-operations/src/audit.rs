@@ -144,9 +144,18 @@ pub(crate) fn is_visible(state: &State, entry: &AuditEntry, caller: &Caller) -> 
         return routing.iter().any(|change| sees_routing_change(caller, change));
     }
     caller.reads_everywhere()
-        || entry.user == caller.name()
+        || (entry.user == caller.name() && is_still_in_scope(entry, caller))
         || sees_rollout_or_gate(&entry.note.event, caller)
         || (!entry.configs.is_empty() && entry.configs.iter().all(sees))
+}
+
+/// An account can lose a scope, and a new account can reuse a name. The owner of a rule follows from its service's
+/// current providers, so only the namespace of a rule is checked.
+fn is_still_in_scope(entry: &AuditEntry, caller: &Caller) -> bool {
+    let mut configs = entry.configs.iter().filter_map(|path| ConfigId::of_path(path));
+    let namespace = entry.note.event.namespace();
+    namespace.is_none_or(|namespace| caller.may_use_namespace(namespace))
+        && configs.all(|id| id.is_visible(&[], caller) || (id.is_rule() && caller.may_use_namespace(&id.namespace)))
 }
 
 /// The server takes most steps of a rollout itself, and the team that owns the config has to see them.

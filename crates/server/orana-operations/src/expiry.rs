@@ -19,6 +19,8 @@ use crate::{OperationError, OperationResult, Operations};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const ROUNDS_PER_MINUTE: u64 = 120;
+/// Limits the writes that clean up after the readiness gates of one namespace.
+const DEPARTURES_PER_MINUTE: usize = 500;
 
 /// A record whose data are the time at which it is due.
 pub(crate) struct Timer {
@@ -90,6 +92,10 @@ impl Operations {
 
     fn remove_old_records(&self, now: Timestamp) {
         let mut removals = self.member.read(|state| drafts::old_drafts(state, now));
+        removals.extend(
+            self.member
+                .read(|state| state.expired_departures(now, DEPARTURES_PER_MINUTE)),
+        );
         let expired_keys = self.due_timers(Area::IdempotencyKeys, now);
         removals.extend(expired_keys.into_iter().map(|timer| timer.removal));
         for removal in removals {

@@ -19,6 +19,7 @@ mod drains;
 mod error;
 mod events;
 mod expiry;
+mod fair_share;
 #[cfg(test)]
 mod fixture;
 mod gates;

@@ -125,6 +125,11 @@ pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
     masked.into()
 }
 
+/// Like [`mask_text`], for the reason why a client has rejected a config. A parser may quote the content.
+pub(crate) fn mask_reason(reason: &str, sees_secrets: bool) -> String {
+    mask_text(reason, sees_secrets).trim_end().to_owned()
+}
+
 /// Like [`mask_text`], for content that a client may save. Lines without a secret keep their exact bytes.
 pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> ContentBytes {
     if sees_secrets {

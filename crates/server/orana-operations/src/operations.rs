@@ -264,9 +264,11 @@ impl Operations {
             return Vec::new();
         }
         let is_in_cluster = self.member.has_other_members();
+        let has_quorum = self.member.has_quorum();
+        let is_electing = !has_quorum && !self.member.has_lost_quorum();
         self.member_log.observe(Standing {
             is_leader: is_in_cluster && self.member.is_leader(),
-            has_quorum: is_in_cluster.then(|| self.member.has_quorum()),
+            has_quorum: (is_in_cluster && !is_electing).then_some(has_quorum),
         })
     }
 

@@ -616,6 +616,11 @@ impl LoadedConfig {
         } else if min > max {
             let (min, max) = (value::format_duration(min), value::format_duration(max));
             format!("`min-session-timeout` ({min}) must not exceed `max-session-timeout` ({max})")
+        } else if config.min_remaining_percent > 100 {
+            format!(
+                "`min-remaining-percent` ({}) must not exceed 100",
+                config.min_remaining_percent
+            )
         } else if outstanding < request {
             format!(
                 "`max-outstanding-bytes` ({outstanding}) must be at least `max-request-bytes` ({request}), otherwise \

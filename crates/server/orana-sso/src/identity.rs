@@ -72,13 +72,25 @@ pub fn normalize_group(group: &str) -> Option<String> {
     })
 }
 
+/// The special character of RFC 4514 whose two hexadecimal digits come next. `slapd` writes `\,` as `\2C`.
+fn hex_escaped(mut rest: impl Iterator<Item = char>) -> Option<char> {
+    let code = rest.next()?.to_digit(16)? * 16 + rest.next()?.to_digit(16)?;
+    char::from_u32(code).filter(|character| " \"#+,;<=>\\".contains(*character))
+}
+
 fn normalize_dn(dn: &str) -> String {
     let mut normalized = String::new();
     let mut characters = dn.chars().peekable();
     while let Some(character) = characters.next() {
         normalized.push(character);
         match character {
-            '\\' => normalized.extend(characters.next()),
+            '\\' => match hex_escaped(characters.clone()) {
+                Some(special) => {
+                    normalized.push(special);
+                    characters.nth(1);
+                }
+                None => normalized.extend(characters.next()),
+            },
             ',' => while characters.next_if_eq(&' ').is_some() {},
             _ => {}
         }
@@ -99,6 +111,8 @@ mod tests {
                 Some("ldap:cn=ops,ou=groups,dc=example"),
             ),
             (r"ldap:cn=Ops\, EU, dc=example", Some(r"ldap:cn=ops\, eu,dc=example")),
+            (r"ldap:cn=Ops\2C EU, dc=example", Some(r"ldap:cn=ops\, eu,dc=example")),
+            (r"ldap:cn=a\5C2C\\2C", Some(r"ldap:cn=a\\2c\\2c")),
             ("ops", None),
             ("oidc:", None),
             ("oidc:a\nb", None),

@@ -232,14 +232,14 @@ pub struct ClientUse {
     pub address: Option<String>,
     /// `null` if there is nothing to say.
     pub state: Option<UseState>,
-    /// The number of instances of a subscribed service that are serving.
+    /// The number of instances of a subscribed service that are serving, within the Nacos clusters that the client asks for.
     pub instances: Option<usize>,
-    /// The time of a registration, or the publication of the config that the client holds, in milliseconds since the Unix
-    /// epoch.
+    /// The time of a registration, or when the client fetched or first confirmed the version that it holds, in milliseconds
+    /// since the Unix epoch; `null` if unknown.
     pub since: Option<Timestamp>,
     /// The ID of the client.
     pub connection: String,
-    /// The version of the config that the client holds, if it is up to date.
+    /// The version of the config that the client holds; `null` if unknown.
     pub version: Option<u64>,
     /// Why the client has rejected the newest version of a config, in its own words.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -43,7 +43,19 @@ pub struct SetGate {
     #[serde(default)]
     pub settings: GateSettings,
 }
-endpoint!(SetGate => Written, PUT "/v1/gates/{namespace}", Json, path(namespace));
+endpoint!(SetGate => GateResult, PUT "/v1/gates/{namespace}", Json, path(namespace));
+
+/// The gate that was set.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct GateResult {
+    /// The number of the command that set it.
+    pub revision: i64,
+    /// The service that the name was resolved to; `null` for the whole namespace.
+    pub service: Option<String>,
+    /// Whether no such service is registered yet, which may be a typo.
+    pub is_unknown_service: bool,
+}
 
 /// Deletes a readiness gate, and releases the instances that it holds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

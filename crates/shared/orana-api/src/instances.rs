@@ -258,6 +258,10 @@ pub struct StoredDocument {
     pub version: i32,
     /// `None` if the document does not exist.
     pub text: Option<crate::ContentBytes>,
+    /// Only in the events of `POST /v1/events`: no quorum has confirmed this config, so it may be out of date. To get a
+    /// confirmed one, open the stream again later with `null` as its revision.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub provisional: bool,
 }
 
 /// The members of a cluster that have declared an address for clients.
@@ -266,6 +270,9 @@ pub struct StoredDocument {
 pub struct HttpMemberList {
     /// `HOST:PORT` of the HTTP API of each member.
     pub members: Vec<String>,
+    /// Changes when the cluster starts over with other data. Absent while the member has lost quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
 }
 
 /// An instance in an [`InstanceList`].

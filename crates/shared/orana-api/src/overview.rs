@@ -40,8 +40,11 @@ pub struct Overview {
     pub instances: usize,
     /// The number of rows in the list of applications.
     pub applications: usize,
-    /// The most urgent one first, and at most 12 of a kind.
+    /// The most urgent one first, and at most 200 of a kind in each namespace.
     pub problems: Vec<OpenProblem>,
+    /// The number of problems beyond that limit, whether or not they are muted.
+    #[serde(default)]
+    pub omitted_problems: usize,
     /// The problems that an operator has muted, and those of retired services.
     #[serde(default)]
     pub muted: Vec<OpenProblem>,

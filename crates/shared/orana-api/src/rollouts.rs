@@ -119,7 +119,7 @@ pub struct Rollout {
     pub stages: Vec<RolloutStage>,
     /// The position of the current stage in `stages`.
     pub stage: usize,
-    /// The instances whose health is checked: all of them, or a sample of 50.
+    /// The instances whose health is checked: all of them, or a sample of at least 50 that covers every service.
     pub instances: Vec<WatchedInstance>,
     /// The results of the Prometheus query for the canaries, the oldest one first.
     pub canary_query: Vec<CheckSpan>,
@@ -146,6 +146,11 @@ pub struct RolloutStage {
 pub struct WatchedInstance {
     /// The IP address that they report.
     pub host: String,
+    /// The same number for all instances of one service; `null` if no health endpoint is known at the address. A canary
+    /// is compared only with the baseline of its own service.
+    pub service_group: Option<usize>,
+    /// Whether consumers can call it. An instance without traffic may not notice a bad value.
+    pub is_serving: bool,
     /// When it got the new content, in milliseconds since the Unix epoch; `null` while it is part of the baseline.
     pub canary_since: Option<Timestamp>,
     /// Whether it was passing when the current stage started, or has passed a check since.

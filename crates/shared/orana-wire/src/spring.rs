@@ -43,7 +43,7 @@ impl<'a> ManagementMetadata<'a> {
             port: port.filter(|port| *port != 0),
             context_path: non_empty(CONTEXT_PATH_KEY).filter(|path| is_plain_path(path)),
             base_path: entry(BASE_PATH_KEY).filter(|path| is_plain_path(path)),
-            health_endpoint: non_empty(HEALTH_PATH_KEY),
+            health_endpoint: non_empty(HEALTH_PATH_KEY).filter(|path| is_plain_path(path)),
         }
     }
 
@@ -102,6 +102,14 @@ mod tests {
             let management = ManagementMetadata::read(&metadata);
             assert_eq!(management.health_path(), health);
             assert_eq!(management.prometheus_path(), prometheus);
+        }
+    }
+
+    #[test]
+    fn a_health_path_cannot_leave_the_actuator() {
+        for (path, expected) in [("ping", "/actuator/ping"), ("../admin?x=1", "/actuator/health")] {
+            let metadata = BTreeMap::from([(HEALTH_PATH_KEY.to_owned(), path.to_owned())]);
+            assert_eq!(ManagementMetadata::read(&metadata).health_path(), expected);
         }
     }
 

@@ -36,7 +36,15 @@ fn services_that_crash_together_are_one_problem_until_they_are_muted_or_retired(
         ensure_shows(
             ports,
             "/events?problems=true",
-            &["2 instances of 2 services lost", "<rect class=\"down\""],
+            &[
+                "2 instances of invoice, ship lost",
+                "invoice, ship went down",
+                "events, grouped by cause. Most severe",
+                "count-config\">0<",
+                "data-days",
+                "<line class=\"change\"",
+                "<rect class=\"down\"",
+            ],
         )?;
         ensure_shows(ports, "/services", &["Its last instance stopped without deregistering"])?;
         let state_of =
@@ -65,7 +73,11 @@ fn services_that_crash_together_are_one_problem_until_they_are_muted_or_retired(
         )?;
         ensure!(status == 303, "{status} {page}");
         api.command("problems --check")?;
-        ensure_shows(ports, "/", &["2 muted problems", "Retired by", "known"])?;
+        ensure_shows(
+            ports,
+            "/",
+            &["2 muted problems", "Retired by", "known", "but its problem is muted"],
+        )?;
         ensure_shows(ports, "/v1/prometheus/services", &[&ship_is_down.replace("} 1", "} 0")])?;
         api.command(&format!("problem unmute {ship}"))?;
 
@@ -151,7 +163,37 @@ fn a_crashed_service_is_found_after_its_removal() {
         ensure!(api.command("resource list ship")?.contains("former_service"));
         let explained = api.command("explain ship").map_err(|error| error.to_string());
         ensure!(explained.is_err_and(|error| error.contains("has lost all its instances")));
-        ensure_shows(ports, "/", &["ship has no provider."])
+        ensure_shows(ports, "/", &["ship has no provider."])?;
+
+        let cart = SpringProcess::start(ports, "cart", "127.0.1.2")?;
+        cart.subscribe("ship")?;
+        wait_for_problems(&operator, &["ship has no instances (consumers: 1); its last instance"]).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn every_removed_service_that_gets_a_subscriber_is_reported_as_down() {
+    run_scenario("incident-awaited", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[("empty-service-timeout", "1s")])?;
+        let ports = cluster.ports[0];
+        let (operator, api) = (ProtocolClients::new(ports)?, AdminClient::new(ports.http));
+        let names = Vec::from_iter((0..14).map(|number| format!("s{number}")));
+        for name in &names {
+            SpringProcess::start(ports, name, "127.0.1.1")?.send(name, RegisterOp::DeregisterInstance)?;
+        }
+
+        let cart = SpringProcess::start(ports, "cart", "127.0.1.2")?;
+        cart.subscribe("optional")?;
+        for name in &names {
+            eventually(TIMEOUT, || api.expect(404, &format!("GET /v1/services/{name}"), ""))?;
+            cart.subscribe(name)?;
+        }
+
+        wait_for_problems(&operator, &["has no instances (consumers: 1)"; 14])?;
+        ensure_shows(ports, "/", &["has no provider.", "And 2 more."])?;
+        let is_down =
+            r#"orana_service_down{orana_namespace="public",orana_group="DEFAULT_GROUP",orana_service="s0"} 1"#;
+        ensure_shows(ports, "/v1/prometheus/services", &[is_down])
     });
 }
 

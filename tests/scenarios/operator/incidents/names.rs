@@ -1,16 +1,20 @@
 //! Clients that ask for the wrong name, or miss a change.
 
+use std::time::Instant;
+
 use anyhow::{Result, ensure};
 use orana_api::clients::{ConnectionMatch, GetClient};
+use orana_api::overview::OpenProblemKind;
 use orana_tests::clients::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
 use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::clients::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
+use orana_wire::nacos::naming::SubscribeServiceRequest;
 use serde_json::json;
 
-use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, wait_for_problems};
+use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, service_key, wait_for_problems};
 
 fn failure(result: Result<String>) -> String {
     result.map_or_else(|error| error.to_string(), |output| format!("success: {output}"))
@@ -83,7 +87,16 @@ fn each_wrong_name_is_one_problem_and_optional_names_are_none() {
         ensure_shows(
             first,
             "/clients/pay@127.0.1.2",
-            &["pay at 127.0.1.2", "Host (inferred)", "Differences"],
+            &[
+                "pay at 127.0.1.2",
+                "Host (inferred)",
+                "Differences",
+                "Open pay.yaml",
+                "Connects from 127.0.0.1",
+                "Version held",
+                "1 config does not exist",
+                "Recent events",
+            ],
         )?;
         let healthy = api.command("client get pay@127.0.1.1")?;
         ensure!(
@@ -187,12 +200,22 @@ fn a_listener_that_misses_a_change_is_behind_on_every_page_and_then_stale() {
         publish(&operator, "pay.yaml", CONTENT)?;
         let pay = SpringProcess::start(ports, "pay", "127.0.1.1")?;
         pay.listen("pay.yaml", CONTENT)?;
+        let held = || anyhow::Ok(api.get("clients/pay?q=pay.yaml")?["uses"][0].take());
+        let received_at = held()?["since"].take();
+        let registered_at = api.get("clients/pay")?["uses"][0]["since"].take();
+        ensure!(received_at.as_i64() >= registered_at.as_i64(), "{received_at}");
         publish(&operator, "pay.yaml", "size: 60")?;
+        ensure_fields(&held()?, json!({"state": "behind", "version": 1, "since": received_at}))?;
 
         ensure!(api.command("client get pay")?.contains("behind"));
         let listeners = api.get("configs/public/DEFAULT_GROUP/pay.yaml/listeners")?;
         ensure_fields(&listeners["listeners"], json!([{"current": false}]))?;
         wait_for_problems(&operator, &["pay has not received a change of pay.yaml"])?;
+        let stale = failure(api.command("explain pay.yaml --client pay"));
+        ensure!(
+            stale.contains("has not received") && stale.contains("status: 3"),
+            "{stale}"
+        );
         let series = r#"orana_stale_clients{orana_namespace="public",orana_application="pay"} 1"#;
         ensure_shows(ports, "/v1/prometheus/services", &[series])?;
         ensure!(
@@ -201,6 +224,54 @@ fn a_listener_that_misses_a_change_is_behind_on_every_page_and_then_stale() {
         );
 
         pay.listen("pay.yaml", "size: 60")?;
+        wait_for_problems(&operator, &[]).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_stuck_listener_becomes_stale_although_its_config_keeps_changing() {
+    run_scenario("incident-stale-busy", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let operator = ProtocolClients::new(cluster.ports[0])?;
+        publish(&operator, "pay.yaml", CONTENT)?;
+        let pay = SpringProcess::start(cluster.ports[0], "pay", "127.0.1.1")?;
+        pay.listen("pay.yaml", CONTENT)?;
+
+        let start = Instant::now();
+        eventually(TIMEOUT, || {
+            publish(
+                &operator,
+                "pay.yaml",
+                &format!("step: {}", start.elapsed().as_secs() / 10),
+            )?;
+            let problems = super::problems(&operator)?;
+            ensure!(
+                problems.iter().any(|one| one.kind == OpenProblemKind::StaleClient),
+                "{problems:?}"
+            );
+            Ok(())
+        })
+    });
+}
+
+#[tier(basic)]
+fn a_subscription_to_the_wrong_cluster_is_explained() {
+    run_scenario("incident-cluster", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let (operator, api) = (ProtocolClients::new(ports)?, AdminClient::new(ports.http));
+        let _pay = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+        let cart = SpringProcess::start(ports, "cart", "127.0.2.1")?;
+        let request = |clusters: &str| SubscribeServiceRequest::new(service_key("pay"), true, clusters.to_owned());
+        cart.naming.call(&request("BJ"))?;
+
+        let cause = "is requested in cluster `BJ`, but is serving only in `DEFAULT`";
+        wait_for_problems(&operator, &[cause])?;
+        let output = failure(api.command("explain pay --client cart"));
+        ensure!(output.contains(cause) && output.contains("status: 3"), "{output}");
+        ensure_fields(&api.get("clients/cart?q=pay")?["uses"], json!([{"instances": 0}]))?;
+
+        cart.naming.call(&request("BJ,DEFAULT"))?;
         wait_for_problems(&operator, &[]).map(drop)
     });
 }

@@ -6,6 +6,7 @@ use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
+use serde_json::json;
 
 use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, wait_for_problems};
 
@@ -54,6 +55,41 @@ fn the_timeline_has_all_types_of_events_with_the_deliveries_of_all_members() {
             "/events",
             &["2 of 2 subscribers notified within", "data-seconds"],
         )
+    });
+}
+
+#[tier(basic)]
+fn an_instance_departs_only_with_its_last_connection() {
+    run_scenario("incident-moved", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let former = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+        let current = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+
+        drop([former, current]);
+
+        wait_for_problems(&ProtocolClients::new(ports)?, &["pay has no instances"])?;
+        let events = AdminClient::new(ports.http).command("event list pay")?;
+        let removals = ["removed:", "closed:", "expired:"].map(|event| events.matches(event).count());
+        ensure!(removals.iter().sum::<usize>() == 1, "{events}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn the_events_of_other_teams_do_not_use_up_the_limit() {
+    run_scenario("incident-event-scopes", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let _pay = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+        let _ship = SpringProcess::start(ports, "ship", "127.0.1.2")?;
+        let admin = AdminClient::new(ports.http).set_up(&cluster.members.server(0).data())?;
+        let account = json!({"name": "team", "role": "operator", "scopes": ["pay*"]});
+        let team = admin.with_bearer(&admin.expect(201, "POST /v1/service-accounts", account)?["token"]);
+
+        let events = team.get("instance-events?size=1")?;
+        ensure!(events["entries"][0]["service"] == "pay", "{events}");
+        Ok(())
     });
 }
 

@@ -109,6 +109,12 @@ fn a_webhook_gets_problems_recoveries_and_changes_although_another_one_hangs() {
         let _ship = SpringProcess::start(ports, "ship", "127.0.1.1")?;
         receiver.expect(&[r#""type":"recovery""#])?;
 
+        let _foreign = SpringProcess::start(ports, "test/G/job", "127.0.1.2")?;
+        api.command("drain 127.0.1.2 --force")?;
+        api.command("drain 127.0.1.1 --force")?;
+        let drain = receiver.expect(&["drain 127.0.1.1"])?;
+        ensure!(!drain.contains("127.0.1.2"), "{drain}");
+
         api.command("webhook test program")?;
         receiver.expect(&["orana.test"])?;
         ensure!(api.command("webhook get program")?.contains("503"));

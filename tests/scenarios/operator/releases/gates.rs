@@ -34,8 +34,12 @@ fn a_new_process_is_listed_once_it_is_ready_and_stays_listed_when_it_registers_a
             cli.command("gate set order --delay 10m --max-wait 1m"),
             &["settings.delay"],
         )?;
-        cli.command("gate set order")?;
         let _first = Pod::start(ports, 1, 200)?;
+        ensure_has(
+            &cli.command("gate set odrer -o json")?,
+            &[r#""is_unknown_service": true"#],
+        )?;
+        ensure_has(&cli.command("gate set ORDER")?, &["the readiness gate of `order`"])?;
         let _hanging = Pod::start(ports, 2, HANGS)?;
         let new = Pod::start(ports, 3, 503)?;
 
@@ -100,6 +104,10 @@ fn the_gate_fails_open() {
         old.iter()
             .try_for_each(|pod| pod.send(RegisterOp::DeregisterInstance))?;
         eventually(TIMEOUT, || ensure_listed(ports, 1))?;
+        eventually(TIMEOUT, || {
+            let waited = cli.command(&format!("instance wait {} --timeout 1s", new[0].address));
+            ensure_fails(waited, &["listed, but its readiness probe fails"])
+        })?;
 
         cli.command(&format!("instance update order {} --enabled true", new[1].address))?;
         eventually(TIMEOUT, || ensure_listed(ports, 2))?;

@@ -90,9 +90,18 @@ impl PermissionsClient {
 
     /// The lines of an endless answer of the API, from its status line on.
     pub(super) fn stream(&self, path: &str) -> Result<impl Iterator<Item = String> + use<>> {
+        self.stream_of(&format!("GET {path}"), "")
+    }
+
+    /// Like [`PermissionsClient::stream`]. `line` has the method and the path.
+    pub(super) fn stream_of(&self, line: &str, body: &str) -> Result<impl Iterator<Item = String> + use<>> {
         let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, self.ports.http))?;
         socket.set_read_timeout(Some(TIMEOUT))?;
-        let request = format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n{}\r\n", self.api().headers());
+        let request = format!(
+            "{line} HTTP/1.0\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\n{}\r\n{body}",
+            body.len(),
+            self.api().headers()
+        );
         socket.write_all(request.as_bytes())?;
         Ok(BufReader::new(socket).lines().map_while(Result::ok))
     }

@@ -60,6 +60,43 @@ fn a_drain_in_one_namespace_neither_hides_nor_blocks_the_same_address_in_another
 }
 
 #[tier(basic)]
+fn a_team_cannot_end_a_drain_that_also_covers_other_namespaces() {
+    run_scenario("isolation-host-drains", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let dev = fixture.add_user("dev", "operator", "namespace:dev")?;
+        register(&dev, "dev", "shop", "127.0.9.1")?;
+        let drain = json!({"address": "127.0.9.1", "force": true});
+        fixture.root.api().expect(201, "POST /v1/drains", &drain)?;
+        register(&fixture.root, "prod", "shop", "127.0.9.1")?;
+
+        dev.api().expect(403, "DELETE /v1/drains/127.0.9.1", "")?;
+        // The hook of its own pod must still work.
+        dev.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure!(count_listed(&fixture.root, "prod")? == 0);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_account_that_reuses_a_name_does_not_inherit_its_audit_entries() {
+    run_scenario("isolation-old-entries", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let sees_change = |client: &PermissionsClient| {
+            let entries = client.api().expect(200, "GET /v1/audit", "")?;
+            anyhow::Ok(entries.to_string().contains("vault"))
+        };
+        let before = fixture.add_user("ann", "operator", "namespace:prod")?;
+        let publish = "POST /nacos/v1/cs/configs?tenant=prod&group=G&dataId=vault&content=1";
+        before.http(before.ports.nacos).expect(200, publish, "")?;
+        ensure!(sees_change(&before)?);
+
+        fixture.root.api().expect(200, "DELETE /v1/users/ann", "")?;
+        ensure!(!sees_change(&fixture.add_user("ann", "operator", "namespace:dev")?)?);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn teams_that_share_a_namespace_drain_only_their_own_services() {
     run_scenario("isolation-shared-drains", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &CLOSED)?;

@@ -3,6 +3,7 @@
 mod accounts;
 mod audit;
 mod client;
+mod derived_data;
 mod drainers;
 mod fixture;
 mod guests;

@@ -93,6 +93,12 @@ pub trait RegistryBackend: Send + Sync + 'static {
         None
     }
 
+    /// Whether the product is known to have kept its data across all reconnects within the last `period`.
+    #[doc(hidden)]
+    fn has_kept_data(&self, _period: Duration) -> bool {
+        false
+    }
+
     /// The connection status. The channel closes with the backend.
     fn connection_status(&self) -> tokio::sync::watch::Receiver<ConnectionStatus>;
 

@@ -54,13 +54,13 @@ impl ProductPolicy for ConfigPolicy {
         let start = Instant::now();
         *item.value.source.lock() = Some(step);
         if let Some(first) = receiver.try_recv() {
-            apply_update(&shared, &item, step, first);
+            apply_update(&shared, &item, step, first, receiver.is_provisional);
         }
         driver::step_finished(&shared, step, Ok(()));
         // The reconciler can start another step now.
         shared.wakeup.notify_one();
         while let Some(update) = receiver.recv().await {
-            apply_update(&shared, &item, step, update);
+            apply_update(&shared, &item, step, update, receiver.is_provisional);
         }
         TaskOutput::stream_closed(start)
     }
@@ -89,7 +89,13 @@ impl ProductPolicy for ConfigPolicy {
 
 /// Applies an update of the watch that `step` has started, and notifies subscribers if the value has
 /// changed.
-fn apply_update(shared: &ConfigCenterState, item: &WatchItem<ConfigPolicy>, step: ReconcileStep, update: ConfigUpdate) {
+fn apply_update(
+    shared: &ConfigCenterState,
+    item: &WatchItem<ConfigPolicy>,
+    step: ReconcileStep,
+    update: ConfigUpdate,
+    is_provisional: bool,
+) {
     let problem = {
         let source = item.value.source.lock();
         // A later watch may have begun before this one was aborted.
@@ -98,7 +104,11 @@ fn apply_update(shared: &ConfigCenterState, item: &WatchItem<ConfigPolicy>, step
         }
         let value = &item.value.value;
         let before = value.borrow().problem.clone();
-        value.send_if_modified(|value| value.apply(update, shared.policy.settings.max_length));
+        let limit = shared.policy.settings.max_length;
+        value.send_if_modified(|value| match is_provisional {
+            true => value.apply_provisional(update, limit),
+            false => value.apply(update, limit),
+        });
         let now = value.borrow().problem.clone();
         now.filter(|now| before.as_ref() != Some(now))
     };

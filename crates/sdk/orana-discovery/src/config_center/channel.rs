@@ -7,31 +7,46 @@ use tokio::sync::watch;
 use super::ConfigContent;
 use crate::error::RegistryError;
 
+/// How often a backend rereads a key whose last update was provisional. The server reports only changes, so it would
+/// never confirm content that was up to date after all.
+#[cfg(any(feature = "nacos", feature = "orana"))]
+pub(crate) const CONFIRM_INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
+
 /// An update of a key: its content, or an error if the content cannot be used.
 pub type ConfigUpdate = Result<ConfigContent, RegistryError>;
 
 /// The receiver. Dropping it ends the watch.
 pub struct ConfigReceiver {
-    updates: watch::Receiver<Option<ConfigUpdate>>,
+    updates: watch::Receiver<Option<(ConfigUpdate, bool)>>,
+    /// Whether the update that was returned last comes from a member without quorum.
+    pub(super) is_provisional: bool,
 }
 
 /// The sender, held by the backend. After it is dropped, the receiver gets the pending update and then
 /// the end of the stream.
 pub struct ConfigSender {
-    updates: watch::Sender<Option<ConfigUpdate>>,
+    updates: watch::Sender<Option<(ConfigUpdate, bool)>>,
 }
 
 impl ConfigReceiver {
     /// Creates a channel.
     pub fn channel() -> (ConfigSender, ConfigReceiver) {
         let (sender, receiver) = watch::channel(None);
-        (ConfigSender { updates: sender }, ConfigReceiver { updates: receiver })
+        (
+            ConfigSender { updates: sender },
+            ConfigReceiver {
+                updates: receiver,
+                is_provisional: false,
+            },
+        )
     }
 
     /// Returns the next update, or `None` if the watch has ended and must be started again. Cancel safe.
     pub async fn recv(&mut self) -> Option<ConfigUpdate> {
         self.updates.changed().await.ok()?;
-        self.updates.borrow_and_update().clone()
+        let (update, is_provisional) = self.updates.borrow_and_update().clone()?;
+        self.is_provisional = is_provisional;
+        Some(update)
     }
 
     /// Returns the next update if one is pending.
@@ -43,7 +58,12 @@ impl ConfigReceiver {
 impl ConfigSender {
     /// Sends an update. It replaces a pending one. Returns `false` if the receiver was dropped.
     pub fn send(&self, update: ConfigUpdate) -> bool {
-        self.updates.send(Some(update)).is_ok()
+        self.send_marked(update, false)
+    }
+
+    /// As [`ConfigSender::send`], for an update that may come from a member without quorum.
+    pub(super) fn send_marked(&self, update: ConfigUpdate, is_provisional: bool) -> bool {
+        self.updates.send(Some((update, is_provisional))).is_ok()
     }
 
     /// Whether the receiver was dropped.

@@ -51,6 +51,8 @@ use crate::backend::{BackendEntry, BackendTable, ConnectionStatus};
 use crate::error::RegistryError;
 
 pub use center::{ConfigCenter, ConfigCenterBuilder};
+#[cfg(any(feature = "nacos", feature = "orana"))]
+pub(crate) use channel::CONFIRM_INTERVAL;
 pub use channel::{ConfigReceiver, ConfigSender, ConfigUpdate};
 pub use factory::ConfigCenterFactory;
 pub use key::ConfigKey;

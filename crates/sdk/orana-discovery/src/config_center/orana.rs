@@ -121,6 +121,7 @@ impl ConfigBackend for OranaConfigBackend {
                 address,
                 key: key.clone(),
                 latest: None,
+                is_provisional: false,
                 rejections: Arc::clone(&self.rejections),
             };
             self.session
@@ -145,15 +146,22 @@ struct DocumentListener {
     address: Arc<str>,
     key: ConfigKey,
     latest: ConfigContent,
+    is_provisional: bool,
     rejections: Rejections,
 }
 
 impl TopicListener for DocumentListener {
     fn receive(&mut self, data: &[u8]) -> Result<(), serde_json::Error> {
-        let update = content(serde_json::from_slice(data)?, &self.address);
+        let document: StoredDocument = serde_json::from_slice(data)?;
+        self.is_provisional = document.provisional;
+        let update = content(document, &self.address);
         self.latest = update.clone().ok().flatten();
-        self.sender.send(update);
+        self.sender.send_marked(update, self.is_provisional);
         Ok(())
+    }
+
+    fn is_provisional(&self) -> bool {
+        self.is_provisional
     }
 
     fn rejection(&self) -> Option<String> {

@@ -17,6 +17,8 @@ pub struct ConfigValue {
     pub freshness: Freshness,
     /// Why the newest text in the center cannot be used. `text` is the previous one then.
     pub problem: Option<Arc<str>>,
+    /// Whether the value comes from a member without quorum, which may be lagging.
+    pub is_provisional: bool,
 }
 
 impl ConfigValue {
@@ -26,6 +28,7 @@ impl ConfigValue {
             text: None,
             freshness: Freshness::NotReady,
             problem: None,
+            is_provisional: false,
         }
     }
 
@@ -49,7 +52,18 @@ impl ConfigValue {
         let changed = self.text != text || self.problem != problem;
         self.text = text;
         self.problem = problem;
-        first || changed
+        let was_provisional = std::mem::take(&mut self.is_provisional);
+        first || changed || was_provisional
+    }
+
+    /// Applies an update from a member without quorum. It is better than nothing, but may be older than a known value.
+    pub(super) fn apply_provisional(&mut self, update: ConfigUpdate, limit: usize) -> bool {
+        if self.is_known() {
+            return false;
+        }
+        self.apply(update, limit);
+        self.is_provisional = true;
+        true
     }
 
     /// The center is unreachable since `since`.
@@ -107,6 +121,15 @@ mod tests {
         // The same text counts as a change, because the problem is solved.
         assert!(value.apply(content("good"), 10));
         assert_eq!(value.problem, None);
+    }
+
+    #[test]
+    fn a_provisional_update_counts_only_as_the_first_one() {
+        let mut value = ConfigValue::not_ready();
+        assert!(value.apply_provisional(content("a"), 10) && value.is_provisional);
+        assert!(value.apply(content("a"), 10) && !value.is_provisional);
+        assert!(!value.apply_provisional(content("older"), 10) && !value.apply_provisional(Ok(None), 10));
+        assert_eq!(value.text.as_deref(), Some("a"));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! that lists every interface.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_core::{BoxFuture, Category, Connector, ServiceUrl};
 use orana_wire::discovery::StorageType;
@@ -197,6 +198,10 @@ impl RegistryBackend for ApplicationBackend {
             }
             Ok(snapshots)
         })
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.instances.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -79,6 +79,11 @@ pub trait InstanceStore: Send + Sync + 'static {
         None
     }
 
+    /// As `RegistryBackend::has_kept_data`.
+    fn has_kept_data(&self, _period: Duration) -> bool {
+        false
+    }
+
     /// The connection status. The channel closes with the store.
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus>;
 

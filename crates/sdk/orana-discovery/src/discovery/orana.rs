@@ -2,6 +2,7 @@
 //! them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::stream::BoxStream;
 use orana_api::instances::{self, InstanceRequest, InterfaceList, ListedInstance, StoredDocument};
@@ -39,7 +40,7 @@ impl OranaDiscovery {
     pub(super) fn connect(url: &ServiceUrl, format: InstanceFormat) -> Result<OranaDiscovery, RegistryError> {
         let session = OranaSession::start(url)?;
         let instances_root = match url.parameter("group") {
-            None | Some("") => "/services".into(),
+            None | Some("" | "DEFAULT_GROUP") => "/services".into(),
             Some(_) => Arc::clone(&session.settings.root),
         };
         Ok(OranaDiscovery {
@@ -137,6 +138,10 @@ impl InstanceStore for OranaDiscovery {
             let list: InterfaceList = serde_json::from_slice(data)?;
             Ok(ApplicationNames::parse(&list.interfaces.join(",")))
         }))
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -109,6 +109,10 @@ impl RegistryBackend for PlainBackend {
         self.store.recovery_time()
     }
 
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.store.has_kept_data(period)
+    }
+
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
         self.store.connection_status()
     }

@@ -94,7 +94,10 @@ pub(super) fn findings(url: &ServiceUrl, known: &[&str]) -> Vec<Finding> {
             _ => Finding::Warning(format!("the parameter `{key}` has no effect with `{scheme}://`")),
         }
     };
-    unknown.map(judge).collect()
+    let ignores_path = matches!(scheme, "orana" | "nacos") && url.path().is_some_and(|path| !path.is_empty());
+    let of_path =
+        ignores_path.then(|| format!("the path has no effect with `{scheme}://`; did you mean `?namespace=`?"));
+    unknown.map(judge).chain(of_path.map(Finding::Warning)).collect()
 }
 
 /// Ignores case and separators.
@@ -132,6 +135,7 @@ mod tests {
             ("orana://h?gruop=a", "Error"),
             ("zookeeper://h?user=a", "Error"),
             ("eureka://h?pasword=a", "Error"),
+            ("orana://h:1/prod", "Warning(\"the path has no effect"),
             ("orana://h?ssl=true", "Error"),
             (
                 "nacos://h?timeuot=5",

@@ -3,7 +3,9 @@
 
 use std::fmt;
 
-use orana_core::{ServiceUrl, mask_credentials, percent};
+use orana_core::{ServiceUrl, is_secret_name, mask_credentials, percent};
+use orana_discovery::backend::{BACKENDS, COMMON_PARAMETERS};
+use orana_discovery::config_center::CONFIG_BACKENDS;
 
 use super::error::ConfigError;
 use super::origin::Origin;
@@ -60,7 +62,23 @@ pub(crate) const UNESCAPED_PASSWORD: &str = "the password seems to contain one o
 
 /// Whether a password has ended the host early. Its beginning would then appear as the host or the port in each log line.
 pub(crate) fn has_cut_password(url: &ServiceUrl) -> bool {
-    url.path().is_some_and(|path| path.contains('@')) || url.parameters().any(|(key, _)| key.contains('@'))
+    let ends_password = |(key, value): (&str, &str)| key.contains('@') || (value.contains('@') && !is_parameter(key));
+    url.path().is_some_and(|path| path.contains('@')) || url.parameters().any(ends_password)
+}
+
+/// Whether `key` is a real parameter, whose value may contain `@`, and not a part of a password.
+fn is_parameter(key: &str) -> bool {
+    const UNDESCRIBED: [&str; 5] = [
+        "application",
+        "metadata-report",
+        "reference-registry",
+        "service-registry",
+        "username",
+    ];
+    let of_registries = BACKENDS.iter().flat_map(|entry| entry.description.parameters);
+    let of_centers = CONFIG_BACKENDS.iter().flat_map(|entry| entry.description.parameters);
+    let mut described = COMMON_PARAMETERS.iter().chain(of_registries).chain(of_centers);
+    is_secret_name(key) || UNDESCRIBED.contains(&key) || described.any(|parameter| parameter.name == key)
 }
 
 fn url(text: &str, settings: &Settings, address: &Setting) -> Result<ServiceUrl, ConfigError> {

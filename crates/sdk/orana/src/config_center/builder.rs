@@ -30,6 +30,7 @@ type ValidateFn<T> = dyn Fn(&T) -> Result<(), String> + Send + Sync;
 /// | has a good text | that text | that text |
 /// | has no text, or an invalid one | the default, else an error | the same |
 /// | denies access | an error | an error |
+/// | has lost quorum | the snapshot | its text, else the default, else an error |
 /// | is unreachable | the snapshot | after `timeout`: the default, else an error |
 #[must_use = "the config is loaded only when this is awaited"]
 pub struct LiveConfigBuilder<T> {
@@ -188,13 +189,8 @@ async fn first_value<T: Send + Sync + 'static>(
     if let Err(outage) = &answered
         && outage.kind() == ConfigCenterErrorKind::Unavailable
     {
-        if let Some((text, value)) = loader.load_snapshot().await {
-            tracing::warn!(error = %outage, "starting from the snapshot of a config");
-            return Ok(FirstValue {
-                value,
-                text: Some(text),
-                error: Some(outage.clone()),
-            });
+        if let Some(first) = snapshot_value(loader, outage.clone()).await {
+            return Ok(first);
         }
         answered = subscription.wait_known(start + timeout).await.map_err(failed);
     }
@@ -205,10 +201,28 @@ async fn first_value<T: Send + Sync + 'static>(
         return Err(error);
     }
     let answer = subscription.current();
+    if answer.is_provisional
+        && let Some(first) = snapshot_value(loader, loader.no_quorum()).await
+    {
+        return Ok(first);
+    }
     Ok(FirstValue {
         value: loader.load(&answer).await?,
         text: answer.text,
         error: None,
+    })
+}
+
+async fn snapshot_value<T: Send + Sync + 'static>(
+    loader: &Arc<ConfigLoader<T>>,
+    outage: ConfigCenterError,
+) -> Option<FirstValue<T>> {
+    let (text, value) = loader.load_snapshot().await?;
+    tracing::warn!(error = %outage, "starting from the snapshot of a config");
+    Some(FirstValue {
+        value,
+        text: Some(text),
+        error: Some(outage),
     })
 }
 

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::DEFAULT_GROUP;
 use super::error::{ConfigCenterError, ConfigName};
-use crate::advertise::{consumer_host, route_to};
+use crate::advertise::{consumer_host, default_route, route_to};
 use crate::{Application, SetupError};
 
 /// A client for the unparsed configs of one group. [`Application::configs`] creates it. Cheap to clone.
@@ -130,7 +130,7 @@ impl ConfigClient {
         // A rollout finds a listener's health endpoint by this address, so it must match what `serve` registers.
         if self.url.protocol() == Some("orana") {
             let configured = consumer_host(None)?.and_then(|host| host.trim_matches(['[', ']']).parse::<IpAddr>().ok());
-            let route = route_to(&self.url).await.map(|route| route.from);
+            let route = route_to(&self.url).await.or_else(default_route).map(|route| route.from);
             if let Some(address) = configured.or(route) {
                 url = url.set_if_absent("client-address", address);
             }

@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use serde::de::{DeserializeOwned, Deserializer};
-use serde_path_to_error::{Path, Track};
+use serde_path_to_error::{Path, Segment, Track};
 
 use super::properties::Properties;
 
@@ -58,7 +58,7 @@ impl ConfigFormat {
             ConfigFormat::Toml => parse_toml(text),
             ConfigFormat::Properties => {
                 let properties = Properties::parse(text)?;
-                deserialize(properties.to_value()).map_err(|error| ContentError {
+                deserialize(properties.root.clone()).map_err(|error| ContentError {
                     line: error.key.as_deref().and_then(|key| properties.line_of(key)),
                     ..error
                 })
@@ -77,8 +77,23 @@ impl ContentError {
     }
 
     fn at_key(self, path: &Path) -> ContentError {
+        self.at_key_while(path, |_| true)
+    }
+
+    /// A typo can turn a value into a key, as in `{password:secret}`. So the path ends before the first key that does not
+    /// look like a name, or that `is_key` rejects.
+    fn at_key_while(self, path: &Path, is_key: impl Fn(&str) -> bool) -> ContentError {
+        let is_name = |key: &str| key.chars().all(|c| c.is_alphanumeric() || "-_./".contains(c));
+        let parts = path.iter().map_while(|segment| match segment {
+            Segment::Seq { index } => Some(format!("[{index}]")),
+            Segment::Map { key } | Segment::Enum { variant: key } if is_name(key) && is_key(key) => {
+                Some(format!(".{key}"))
+            }
+            _ => None,
+        });
+        let key = String::from_iter(parts);
         ContentError {
-            key: path.iter().next().is_some().then(|| path.to_string()),
+            key: (!key.is_empty()).then(|| key.trim_start_matches('.').to_owned()),
             ..self
         }
     }
@@ -125,8 +140,16 @@ fn parse_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ContentError> {
             _ => INVALID_VALUE.to_owned(),
         };
         let line = error.location().and_then(|location| location.line().try_into().ok());
-        ContentError::new(reason, line).at_key(&track.path())
+        ContentError::new(reason, line).at_key_while(&track.path(), |key| is_block_key(text, key))
     })
+}
+
+/// Whether a line of YAML starts with this key. Between braces, any part of an unquoted value can become a key.
+fn is_block_key(text: &str, key: &str) -> bool {
+    let starts = text.lines().map(|line| line.trim_start_matches([' ', '-', '"', '\'']));
+    starts
+        .filter_map(|line| line.strip_prefix(key))
+        .any(|rest| rest.trim_start_matches([' ', '"', '\'']).starts_with(':'))
 }
 
 fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T, ContentError> {
@@ -141,7 +164,8 @@ fn parse_json<T: DeserializeOwned>(text: &str) -> Result<T, ContentError> {
     };
     let mut source = serde_json::Deserializer::from_str(text);
     let value = serde_path_to_error::deserialize(&mut source);
-    let value = value.map_err(|error| describe(error.inner()).at_key(error.path()))?;
+    let value =
+        value.map_err(|error| describe(error.inner()).at_key_while(error.path(), |_| error.inner().is_data()))?;
     source.end().map_err(|error| describe(&error))?;
     Ok(value)
 }
@@ -159,6 +183,8 @@ fn parse_toml<T: DeserializeOwned>(text: &str) -> Result<T, ContentError> {
 fn without_value(message: &str) -> String {
     let has_prefix = |prefixes: &[&str]| prefixes.iter().any(|prefix| message.starts_with(prefix));
     let expected = message.rsplit_once(", expected ").map(|(_, expected)| expected);
+    // The `config` crate appends the whole key.
+    let expected = expected.and_then(|expected| expected.split(" for key `").next());
     match expected {
         _ if has_prefix(&["missing field ", "missing configuration field ", "duplicate field "]) => message.to_owned(),
         Some(expected)
@@ -233,6 +259,7 @@ mod tests {
                 Properties,
                 "pool.ports[10]=2\npool.size=50 \npool.ports[9]=1\nmode=fast\npassword=0010",
             ),
+            (Properties, "pool.ports=1, 2\npool.size=50\nmode=fast\npassword=0010"),
         ] {
             assert_eq!(format.parse::<Settings>(text).unwrap(), expected, "{format:?}");
         }
@@ -253,6 +280,16 @@ mod tests {
                 Json,
                 "{\"pool\":\n{\"size\": \"5O\"}}",
                 "key `pool.size` (line 2): expected u8",
+            ),
+            (
+                Properties,
+                "pool.size=off",
+                "key `pool.size` (line 1): expected an integer",
+            ),
+            (
+                Properties,
+                "pool.ports=1,x",
+                "key `pool.ports[1]` (line 1): expected an integer",
             ),
             (Json, "{}\nx", "line 2: invalid JSON"),
             (Toml, "[pool]\nsize = 300", "key `pool.size` (line 2): expected u8"),
@@ -277,20 +314,18 @@ mod tests {
         #[test]
         fn no_error_quotes_a_value(
             key in "mode|address|pool|password|pool.size|pool.ports",
-            value in "[\"'\\[{&*!|>%@ ]{0,2}(, expected )?hunter2[\"'\\]}:\\\\ ]{0,2}",
+            value in "[\"'\\[{&*!|>%@ ]{0,2}(, expected |size:)?hunter2[\"'\\]}:\\\\ ]{0,2}",
         ) {
             for (format, text) in [
                 (Yaml, format!("{key}: {value}")),
+                (Yaml, format!("{{{key}:{value}}}")),
                 (Json, format!("{{\"{key}\": {value}}}")),
                 (Json, format!("{{\"{key}\": {value:?}}}")),
                 (Toml, format!("{key} = {value}")),
                 (Toml, format!("{key} = {value:?}")),
                 (Properties, format!("{key}={value}")),
             ] {
-                // A value that ends in a colon is a key to YAML.
-                if let Err(error) = format.parse::<Settings>(&text)
-                    && error.key.as_ref().is_none_or(|key| !key.contains("hunter2"))
-                {
+                if let Err(error) = format.parse::<Settings>(&text) {
                     prop_assert!(!error.to_string().contains("hunter2"), "{text}: {error}");
                 }
             }

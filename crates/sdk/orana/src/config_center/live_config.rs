@@ -46,6 +46,9 @@ impl<T: Send + Sync + 'static> ConfigLoader<T> {
             return Err(self.name.error(ConfigCenterErrorKind::Invalid, &**problem));
         }
         let Some(text) = answer.text.clone() else {
+            if answer.is_provisional {
+                return Err(self.no_quorum());
+            }
             self.remove_snapshot().await;
             return Err(self.name.not_found());
         };
@@ -55,6 +58,11 @@ impl<T: Send + Sync + 'static> ConfigLoader<T> {
             Ok(value)
         })
         .await
+    }
+
+    pub(super) fn no_quorum(&self) -> ConfigCenterError {
+        let message = "the config center has lost quorum, so its response may be out of date";
+        self.name.error(ConfigCenterErrorKind::Unavailable, message)
     }
 
     /// The snapshot's content and parsed value, if there is a valid snapshot.
@@ -153,7 +161,8 @@ async fn follow<T: Send + Sync + 'static>(
     loop {
         let mut rejection = None;
         let is_in_effect = answer.text == good_text && answer.problem.is_none() && shared.error.load().is_none();
-        if answer.is_known() && !is_in_effect {
+        let may_be_older = answer.is_provisional && good_text.is_some();
+        if answer.is_known() && !is_in_effect && !may_be_older {
             match loader.load(&answer).await {
                 Ok(value) => {
                     shared.error.store(None);

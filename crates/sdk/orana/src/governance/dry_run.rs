@@ -40,6 +40,7 @@ impl RegistrySnapshot<'_> {
             text: (self.document)(&key),
             freshness: Freshness::Fresh,
             problem: None,
+            is_provisional: false,
         };
         RuleChange {
             kind,

@@ -33,12 +33,19 @@ pub enum NoInstanceReason {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct ServiceLocation {
     pub(super) name: String,
-    /// The registry with the namespace and the group, as far as the product has them.
+    /// Each registry with the namespace and the group, as far as the product has them.
     scope: String,
 }
 
 impl ServiceLocation {
-    pub(crate) fn new(name: &str, registry: &ServiceUrl) -> ServiceLocation {
+    pub(crate) fn new(name: &str, registries: &[ServiceUrl]) -> ServiceLocation {
+        ServiceLocation {
+            name: name.to_owned(),
+            scope: Vec::from_iter(registries.iter().map(Self::scope_of)).join(" or "),
+        }
+    }
+
+    fn scope_of(registry: &ServiceUrl) -> String {
         let scheme = registry.protocol().unwrap_or_default();
         let group = registry.parameter("group").filter(|group| !group.is_empty());
         let place = match (scheme, namespace_of(registry)) {
@@ -49,10 +56,7 @@ impl ServiceLocation {
             ("zookeeper", _) => format!("`/{}` of ", group.unwrap_or("services").trim_matches('/')),
             _ => String::new(),
         };
-        ServiceLocation {
-            name: name.to_owned(),
-            scope: format!("{place}{scheme}://{}", registry.address()),
-        }
+        format!("{place}{scheme}://{}", registry.address())
     }
 }
 
@@ -117,7 +121,7 @@ mod tests {
             ("eureka://h:1", "eureka://h:1"),
         ] {
             let error = NoInstanceError {
-                service: Arc::new(ServiceLocation::new("pay", &ServiceUrl::parse(registry).unwrap())),
+                service: Arc::new(ServiceLocation::new("pay", &[ServiceUrl::parse(registry).unwrap()])),
                 reason: NoInstanceReason::NotListed,
             };
             let text = error.to_string();

@@ -105,7 +105,7 @@ impl InstanceWatch {
         let registry = orana_core::ServiceUrl::parse("memory://test").unwrap();
         (
             sender,
-            InstanceWatch::new(ServiceLocation::new("shop", &registry), lists),
+            InstanceWatch::new(ServiceLocation::new("shop", &[registry]), lists),
         )
     }
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use orana::config::SetupErrorKind;
+use orana::instance::ServiceInstance;
 use orana::{Application, Client, Provider, Reference};
 use orana_core::Category;
 use orana_discovery::Registry;
 use orana_discovery::backend::MemoryRegistry;
+use orana_discovery::discovery::MemoryDiscovery;
 
 use crate::WAIT_LIMIT;
 
@@ -423,4 +425,25 @@ async fn overrides_of_any_registry_apply_to_a_provider_and_are_registered_in_all
         weights() == [[100], [100]]
     })
     .await;
+}
+
+#[tokio::test]
+async fn a_plain_service_needs_only_one_of_its_registries() {
+    let two = Two::of("plain");
+    let servers = two.names.each_ref().map(|name| MemoryDiscovery::named(name));
+    let app = two.application("shop", ["", ""]);
+    let instances = [1, 2].map(|port| ServiceInstance::new("shop", "h", port));
+
+    servers[0].disconnect();
+    let first = app.register_instance(&instances[0]).await.unwrap();
+    let shop = app.instances("shop").await.unwrap();
+    let ports = || Vec::from_iter(shop.current().iter().map(ServiceInstance::port));
+    assert_eq!(ports(), [1]);
+
+    servers[1].disconnect();
+    servers[0].reconnect();
+    let _second = app.register_instance(&instances[1]).await.unwrap();
+    until("the first registry has caught up", || ports() == [1, 2]).await;
+    first.unregister().await;
+    until("the stale list is ignored", || ports() == [2]).await;
 }

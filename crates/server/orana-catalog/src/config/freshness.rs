@@ -26,12 +26,14 @@ impl Catalog {
     }
 
     /// Called before a client reads a config. Without quorum, the client gets what this member has, so that it can start.
+    /// Returns whether a quorum has confirmed that this member is up to date.
     ///
     /// # Errors
     /// If this member has quorum but cannot catch up in time.
-    pub async fn prepare_config_read(&self) -> Result<(), CatalogError> {
-        if self.confirm_current().await || !self.member.has_quorum() {
-            Ok(())
+    pub async fn prepare_config_read(&self) -> Result<bool, CatalogError> {
+        let is_current = self.confirm_current().await;
+        if is_current || !self.member.has_quorum() {
+            Ok(is_current)
         } else {
             Err(MemberError::NoLeader(LeaderError::NotResponding).into())
         }

@@ -11,12 +11,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use ahash::RandomState;
 use orana_access::{Caller, ProtocolKind};
 use orana_member::panic_policy::Mutex;
-use orana_member::{ClientShare, MemberHandle, Reservation};
+use orana_member::{ClientShare, MemberHandle, Reservation, wall_time};
 use orana_wire::nacos::content_md5;
 use tokio::sync::Notify;
 
 use super::{Audience, Config, ConfigClient, ConfigId, select};
-use crate::{Catalog, CatalogError, ClientCollector, ConfigListener, SubscriptionTarget};
+use crate::{Catalog, CatalogError, ClientCollector, ConfigListener, DeliveryReceipt, SubscriptionTarget};
 
 const MD5_DIGITS: usize = 32;
 
@@ -54,6 +54,7 @@ struct Watcher {
     /// Must not block.
     on_change: Box<dyn Fn() + Send + Sync>,
     source: Arc<dyn ListenerSource>,
+    receipt: DeliveryReceipt,
 }
 
 /// Describes the clients behind one [`ConfigSubscription`]. It is called without any lock of the catalog.
@@ -77,6 +78,8 @@ impl ListenerSource for ConfigListener {
 #[derive(Default)]
 struct KnownChecksums {
     current: Option<Arc<Checksums>>,
+    /// The number of the version in `current` that is for all clients.
+    version: Option<u64>,
     /// The checksums that all listeners have, or have been notified of.
     reported: Option<Arc<Checksums>>,
 }
@@ -171,7 +174,14 @@ impl Catalog {
             None => table.insert(id),
         };
         let on_change = Box::new(on_change);
-        config.watchers.lock().insert(number, Watcher { on_change, source });
+        config.watchers.lock().insert(
+            number,
+            Watcher {
+                on_change,
+                source,
+                receipt: DeliveryReceipt::default(),
+            },
+        );
         drop(table);
         // Listeners are notified of anything that differs from this first read.
         config.checksums(&self.member);
@@ -209,11 +219,11 @@ impl Catalog {
             let changed = std::mem::take(&mut *watches.changed.lock());
             for config in changed {
                 if config.has_news(&self.member) {
-                    config
-                        .watchers
-                        .lock()
-                        .values()
-                        .for_each(|watcher| (watcher.on_change)());
+                    let now = wall_time();
+                    for watcher in config.watchers.lock().values_mut() {
+                        watcher.receipt.pending_since.get_or_insert(now);
+                        (watcher.on_change)();
+                    }
                 }
             }
         }
@@ -262,8 +272,13 @@ impl WatchedConfig {
         if let Some(checksums) = known.current.as_ref().filter(|_| !is_stale) {
             return checksums.clone();
         }
-        let current = match member.read(|state| Config::read(state, &self.id)) {
+        let (config, version) = member.read(|state| {
+            let newest = state.versions(&self.id.history_path(state)).next();
+            (Config::read(state, &self.id), newest.map(|newest| newest.number))
+        });
+        let current = match config {
             Ok(config) => {
+                known.version = version;
                 let releases = config.releases();
                 let checksums =
                     releases.map(|release| (release.audience.cloned(), content_md5(&release.stored.version.content)));
@@ -278,6 +293,18 @@ impl WatchedConfig {
         known.current = Some(current.clone());
         known.reported.get_or_insert_with(|| current.clone());
         current
+    }
+
+    /// Whether some clients would get the content with this checksum now, and its version number. A canary release has none.
+    fn identify(&self, md5: &str, member: &MemberHandle) -> (bool, Option<u64>) {
+        self.checksums(member);
+        let known = self.checksums.lock();
+        let mut releases = known.current.iter().flat_map(|checksums| checksums.iter());
+        match releases.clone().find(|(audience, _)| audience.is_none()) {
+            Some((_, for_all)) if for_all == md5 => (true, known.version),
+            None if md5.is_empty() => (true, None),
+            _ => (releases.any(|(_, canary)| canary == md5), None),
+        }
     }
 
     /// Whether any content has changed since the listeners were last notified.
@@ -302,7 +329,29 @@ impl ConfigSubscription {
     pub fn note_md5(&mut self, md5: &str) {
         // A longer value is not a checksum, and must not be kept.
         let md5 = if md5.len() <= MD5_DIGITS { md5 } else { "?" };
+        let (is_served, version) = self.config.identify(md5, &self.catalog.member);
+        if let Some(watcher) = self.config.watchers.lock().get_mut(&self.number) {
+            if md5 != self.known_md5 {
+                watcher.receipt = DeliveryReceipt {
+                    version,
+                    received_at: (is_served && !md5.is_empty()).then(wall_time),
+                    pending_since: None,
+                };
+            } else if is_served {
+                // The notification was about the release of other clients.
+                watcher.receipt.pending_since = None;
+            }
+        }
         md5.clone_into(&mut self.known_md5);
+    }
+
+    /// What the client holds according to [`ConfigSubscription::note_md5`].
+    pub fn receipt(&self) -> DeliveryReceipt {
+        let watchers = self.config.watchers.lock();
+        watchers
+            .get(&self.number)
+            .map(|watcher| watcher.receipt)
+            .unwrap_or_default()
     }
 
     /// Calls the listener as if the configuration had just changed.

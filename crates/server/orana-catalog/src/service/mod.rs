@@ -1,5 +1,6 @@
 //! A service as operators see it: its providers, whichever protocol and directory has them, and its consumers.
 
+mod clusters;
 mod consumers;
 mod id;
 mod permissions;
@@ -19,6 +20,7 @@ use orana_state::{ServiceDirectory, path};
 
 use crate::{IgnoredEntry, Instance, Subscriber};
 
+pub use clusters::{cluster_of_zone, is_cluster_name, selects_cluster};
 pub use consumers::ConsumerGroup;
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
 pub use permissions::protected_spelling;
@@ -40,7 +42,7 @@ pub enum ServiceKind {
 }
 
 /// One service at one revision.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Service {
     /// Its names and its directory.
     pub id: ServiceId,

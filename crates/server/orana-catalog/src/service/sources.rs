@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ahash::RandomState;
+use orana_access::Caller;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceSelector};
 use orana_state::{ServiceDirectory, State};
@@ -145,10 +146,7 @@ impl<'l> ServiceSources<'l> {
                 registered_consumers,
                 consumer_groups,
             };
-            service.provided_by = applications_of(service.providers());
-            service.serving = service.providers().filter(|provider| provider.is_serving()).count();
-            let unconfirmed = service.mapped_providers.iter().filter(|mapped| !mapped.is_confirmed);
-            service.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().is_serving()).count();
+            service.count_providers();
             Arc::new(service)
         };
         keys.into_iter().map(build).collect()
@@ -264,6 +262,26 @@ impl<'l> ServiceSources<'l> {
             }
         }
         mapped
+    }
+}
+
+impl Service {
+    /// A copy without the mapped providers whose applications the caller may not read.
+    #[must_use]
+    pub fn with_visible_providers(&self, caller: &Caller) -> Service {
+        let mut service = self.clone();
+        service.serial = NEXT_SERIAL.fetch_add(1, Ordering::Relaxed);
+        let is_visible = |mapped: &MappedProvider| caller.sees(&mapped.directory.namespace, &mapped.directory.path);
+        service.mapped_providers.retain(is_visible);
+        service.count_providers();
+        service
+    }
+
+    fn count_providers(&mut self) {
+        self.provided_by = applications_of(self.providers());
+        self.serving = self.providers().filter(|provider| provider.is_serving()).count();
+        let unconfirmed = self.mapped_providers.iter().filter(|mapped| !mapped.is_confirmed);
+        self.unconfirmed = unconfirmed.filter(|mapped| mapped.instance().is_serving()).count();
     }
 }
 

@@ -39,6 +39,8 @@ pub enum SubscriptionTarget {
         directory: ServiceDirectory,
         /// As in [`Subscriber::service`](super::Subscriber::service).
         service: Option<Arc<str>>,
+        /// The Nacos clusters, separated by commas; empty for all, or if the adapter does not record them.
+        clusters: String,
     },
     /// All applications at once, as Eureka clients read them.
     AllApplications,
@@ -55,6 +57,19 @@ pub struct SubscriptionEntry {
     pub subject: usize,
     /// The client has all changes up to this revision; `None` if it has the present version.
     pub revision: Option<i64>,
+    /// What the client has confirmed.
+    pub receipt: DeliveryReceipt,
+}
+
+/// What one subscriber holds, and since when. A field is `None` if its protocol does not tell.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct DeliveryReceipt {
+    /// The version number of a config.
+    pub version: Option<u64>,
+    /// When the client fetched or first confirmed what it holds.
+    pub received_at: Option<Timestamp>,
+    /// The time of the oldest notification that the client has not acted on.
+    pub pending_since: Option<Timestamp>,
 }
 
 /// A connection, or all processes of one host that poll.
@@ -205,6 +220,13 @@ impl CollectedClient<'_> {
         }
     }
 
+    /// Sets the receipt of the subject that was added last.
+    pub fn set_receipt(&mut self, receipt: DeliveryReceipt) {
+        if let Some(entry) = self.client.subscriptions.last_mut().filter(|_| self.wants_all) {
+            entry.receipt = receipt;
+        }
+    }
+
     /// The client has rejected the latest version of the subject that was added last.
     pub(crate) fn add_rejection(&mut self, reason: &str) {
         if let Some(entry) = self.client.subscriptions.last().filter(|_| self.wants_all) {
@@ -224,7 +246,11 @@ impl CollectedClient<'_> {
             subjects.push(subject.clone());
             subjects.len() - 1
         });
-        self.client.subscriptions.push(SubscriptionEntry { subject, revision });
+        self.client.subscriptions.push(SubscriptionEntry {
+            subject,
+            revision,
+            receipt: DeliveryReceipt::default(),
+        });
     }
 }
 

@@ -223,6 +223,7 @@ impl ListReads {
                         Some(directory) => SubscriptionTarget::List {
                             directory,
                             service: last.service.clone(),
+                            clusters: String::new(),
                         },
                         None => SubscriptionTarget::AllApplications,
                     };

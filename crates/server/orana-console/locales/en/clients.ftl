@@ -59,7 +59,6 @@ clients-is-disconnected = Its registrations are kept until it reconnects or its 
 clients-no-subscriptions = It does not subscribe to any service or configuration.
 clients-host = Everything on this host
 clients-since = Since
-clients-holds = Registrations and subscriptions
 clients-holds-nothing = This client has no registrations or subscriptions.
 clients-uses = Activity
 clients-has = Status

@@ -1,6 +1,7 @@
 ## Names that do not resolve
 
 message-near-namespace = <code>{ $name }</code> is requested in namespace <code>{ $requested }</code>, but exists in <code>{ $actual }</code>. Check the namespace ID on both sides.
+message-near-cluster = <code>{ $name }</code> is requested in cluster <code>{ $requested }</code>, but is serving only in <code>{ $actual }</code>. Check the cluster name on both sides.
 message-near-group = <code>{ $name }</code> is requested in group <code>{ $requested }</code>, but exists in <code>{ $actual }</code>. Check the group on both sides.
 message-near-version = <code>{ $name }</code> is requested with version <code>{ $requested }</code>, but provided with <code>{ $actual }</code>. Check <code>version</code> on both sides.
 message-near-dubbo-group = <code>{ $name }</code> is requested with Dubbo group <code>{ $requested }</code>, but provided with <code>{ $actual }</code>. Check <code>group</code> on both sides.
@@ -19,6 +20,7 @@ message-fault-zero-weight = { $address } has the weight 0.
 message-explain-canary-release = A canary release is in progress. Its clients get its content, also after later changes.
 message-explain-blocked = The rule <code>{ $rule }</code> leaves consumers of <code>{ $id }</code> without a provider.
 message-explain-client-absent = <code>{ $client }</code> does not subscribe or listen to <code>{ $name }</code>.
+message-explain-client-stale = <code>{ $client }</code> has not received a change of <code>{ $name }</code> for more than a minute.
 message-explain-config-exists = <code>{ $id }</code> exists.
 message-explain-name-missing = No instance or config has the name <code>{ $name }</code> in namespace <code>{ $namespace }</code>, group <code>{ $group }</code>.
 message-explain-partial = The clients of these members are missing, because they are not responding: { $members }.
@@ -32,6 +34,8 @@ search-kind-former-service = Former services
 
 ## Problems of clients and lost instances
 
+overview-muted-outage = A service is unavailable, but its problem is muted.
+overview-not-shown = And { $count } more. Run <code>orana problems</code> for the list.
 overview-no-failures = No consumer is without a provider.
 overview-trend-serving = Serving instances
 overview-trend-without-provider = Subscribers without a provider
@@ -134,6 +138,21 @@ clients-gets-no-instances = It gets no instances of <code>{ $name }</code>.
 clients-one-of = One of { $count } processes of this application.
 clients-delivered-not-applied = Orana sees what was delivered, not what the application applied
 clients-version = Version { $count }
+clients-open = Open { $name }
+clients-own-host = Host
+clients-connects-from = Connects from { $hosts }
+clients-version-held = Version held
+clients-last-list = Last list
+clients-delivered = Delivered
+clients-no-instances = No instances
+clients-optional = { $count ->
+    [one] 1 config does not exist and may be optional
+   *[other] { $count } configs do not exist and may be optional
+  }
+clients-recent-events = Recent events
+clients-all-events = All events
+clients-received = Received { $name }
+clients-connected-to = Connected to { $member }
 clients-differences = Differences
 clients-this-process = This process
 clients-most-siblings = { $count ->
@@ -151,7 +170,16 @@ clients-may-be-several = These connections register one service at several addre
 ## The timeline
 
 section-events = Events
-timeline-subtitle = Instances, configs, rules, drains and members, grouped by cause.
+timeline-summary = { $count ->
+    [0] No events.
+    [one] 1 event.
+   *[other] { $count } events, grouped by cause.
+  }
+timeline-summary-latest = The latest { $count } events, grouped by cause.
+timeline-most-severe = Most severe, at { $time }: { $event }.
+timeline-zone = Time zone: <span data-zone>UTC</span>
+timeline-and-more = { $names } and { $count } more
+timeline-went-down = { $services } went down
 timeline-filter = Service, data ID, IP address or user
 timeline-problems-only = Problems only
 timeline-histogram = Events per { $step }
@@ -171,17 +199,11 @@ timeline-count = { $count ->
 timeline-lost-together = { $count ->
     [one] 1 instance
    *[other] { $count } instances
-  } of { $services ->
-    [one] { $service }
-   *[other] { $services } services
-  } lost
+  } of { $services } lost
 timeline-instances-changed = { $count ->
     [one] 1 instance
    *[other] { $count } instances
-  } of { $services ->
-    [one] { $service }
-   *[other] { $services } services
-  } changed
+  } of { $services } changed
 timeline-delivered = { $count } of { $total } subscribers notified within { $time }
 timeline-late = { $count } late: { $clients }
 timeline-member-started = Member { $member } started

@@ -41,6 +41,7 @@ monitor-setup-prometheus = Dubbo 3.3 has metrics for Prometheus instead. Let Pro
 
 monitor-all-calls = All calls
 monitor-top-methods = The { $count } busiest methods
+monitor-calls-so-far = { $count } so far; too early for a rate
 monitor-of-all-methods = all methods combined
 monitor-chart-calls = Calls per minute
 monitor-chart-errors = Failed calls

@@ -50,7 +50,6 @@ clients-is-disconnected = 在它重新连接或租约过期之前，其注册信
 clients-no-subscriptions = 它没有订阅任何列表或配置。
 clients-host = 此主机上的全部内容
 clients-since = 开始时间
-clients-holds = 注册和订阅的内容
 clients-holds-nothing = 此客户端没有注册或订阅任何内容。
 clients-uses = 用途
 clients-has = 状态

@@ -1,6 +1,7 @@
 ## Names that do not resolve
 
 message-near-namespace = 客户端在命名空间 <code>{ $requested }</code> 中请求 <code>{ $name }</code>，但它位于 <code>{ $actual }</code>。请检查两端的命名空间 ID。
+message-near-cluster = 客户端在集群 <code>{ $requested }</code> 中请求 <code>{ $name }</code>，但只有 <code>{ $actual }</code> 中有可用实例。请检查两端的集群名称。
 message-near-group = 客户端在分组 <code>{ $requested }</code> 中请求 <code>{ $name }</code>，但它位于 <code>{ $actual }</code>。请检查两端的分组。
 message-near-version = 客户端请求 <code>{ $name }</code> 的版本 <code>{ $requested }</code>，但提供的版本是 <code>{ $actual }</code>。请检查两端的 <code>version</code>。
 message-near-dubbo-group = 客户端请求 <code>{ $name }</code> 的 Dubbo 分组 <code>{ $requested }</code>，但提供的分组是 <code>{ $actual }</code>。请检查两端的 <code>group</code>。
@@ -19,6 +20,7 @@ message-fault-zero-weight = { $address } 的权重为 0。
 message-explain-canary-release = 灰度发布正在进行。即使之后有新的变更，灰度客户端仍获取灰度内容。
 message-explain-blocked = 规则 <code>{ $rule }</code> 使 <code>{ $id }</code> 的消费者没有可用的提供者。
 message-explain-client-absent = <code>{ $client }</code> 没有订阅或监听 <code>{ $name }</code>。
+message-explain-client-stale = <code>{ $client }</code> 超过一分钟仍未收到 <code>{ $name }</code> 的变更。
 message-explain-config-exists = <code>{ $id }</code> 存在。
 message-explain-name-missing = 命名空间 <code>{ $namespace }</code> 的分组 <code>{ $group }</code> 中没有名为 <code>{ $name }</code> 的实例或配置。
 message-explain-partial = 以下节点无响应，因此缺少其客户端：{ $members }。
@@ -32,6 +34,8 @@ search-kind-former-service = 已消失的服务
 
 ## Problems of clients and lost instances
 
+overview-muted-outage = 有服务不可用，但相关问题已被静默。
+overview-not-shown = 另有 { $count } 项未显示，可运行 <code>orana problems</code> 查看。
 overview-no-failures = 没有消费者缺少提供者。
 overview-trend-serving = 服务中的实例
 overview-trend-without-provider = 没有提供者的订阅者
@@ -113,6 +117,18 @@ clients-gets-no-instances = 它没有获取到 <code>{ $name }</code> 的任何�
 clients-one-of = 该应用的 { $count } 个进程之一。
 clients-delivered-not-applied = Orana 只知道下发了什么，不知道应用是否已生效
 clients-version = 版本 { $count }
+clients-open = 打开 { $name }
+clients-own-host = 主机
+clients-connects-from = 连接来自 { $hosts }
+clients-version-held = 持有版本
+clients-last-list = 最近的列表
+clients-delivered = 送达时间
+clients-no-instances = 没有实例
+clients-optional = { $count } 个配置不存在，可能是可选配置
+clients-recent-events = 最近事件
+clients-all-events = 全部事件
+clients-received = 收到 { $name }
+clients-connected-to = 连接到 { $member }
 clients-differences = 差异
 clients-this-process = 此进程
 clients-most-siblings = 其他 { $count } 个中的多数
@@ -127,7 +143,12 @@ clients-may-be-several = 这些连接在多个地址注册了同一服务，可�
 ## The timeline
 
 section-events = 事件
-timeline-subtitle = 实例、配置、规则、摘流和节点的事件，按原因分组。
+timeline-summary = 共 { $count } 个事件，按原因分组。
+timeline-summary-latest = 最近的 { $count } 个事件，按原因分组。
+timeline-most-severe = 最严重的事件发生在 { $time }：{ $event }。
+timeline-zone = 时区：<span data-zone>UTC</span>
+timeline-and-more = { $names } 及另外 { $count } 个服务
+timeline-went-down = { $services } 因此不可用
 timeline-filter = 服务、Data ID、IP 地址或用户
 timeline-problems-only = 仅显示问题
 timeline-histogram = 每 { $step }的事件数
@@ -141,14 +162,8 @@ timeline-type-rule = 规则
 timeline-type-drain = 摘流
 timeline-type-cluster = 集群
 timeline-count = { $count } 个事件
-timeline-lost-together = { $services ->
-    [1] { $service }
-   *[other] { $services } 个服务
-  } 的 { $count } 个实例丢失
-timeline-instances-changed = { $services ->
-    [1] { $service }
-   *[other] { $services } 个服务
-  } 的 { $count } 个实例发生变化
+timeline-lost-together = { $services } 的 { $count } 个实例丢失
+timeline-instances-changed = { $services } 的 { $count } 个实例发生变化
 timeline-delivered = { $total } 个订阅者中 { $count } 个在 { $time } 内收到通知
 timeline-late = { $count } 个延迟：{ $clients }
 timeline-member-started = 节点 { $member } 已启动

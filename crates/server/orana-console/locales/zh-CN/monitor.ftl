@@ -38,6 +38,7 @@ monitor-setup-prometheus = Dubbo 3.3 改为提供 Prometheus 指标。请让 Pro
 
 monitor-all-calls = 全部调用
 monitor-top-methods = 调用最多的 { $count } 个方法
+monitor-calls-so-far = 目前共 { $count } 次，暂时无法计算速率
 monitor-of-all-methods = 所有方法合计
 monitor-chart-calls = 每分钟调用数
 monitor-chart-errors = 失败率

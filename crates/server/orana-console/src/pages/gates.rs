@@ -83,7 +83,7 @@ async fn review(request: &PageRequest, action: &str, mut settings: GateSettings)
     if request.is_confirmed() {
         let (namespace, service) = (request.namespace.clone(), request.text("service"));
         let written = if action == "delete" {
-            request.call(&DeleteGate { namespace, service }).await
+            request.call(&DeleteGate { namespace, service }).await.map(drop)
         } else {
             settings = posted_settings(request)?;
             let settings = settings.clone();
@@ -94,9 +94,10 @@ async fn review(request: &PageRequest, action: &str, mut settings: GateSettings)
                     settings,
                 })
                 .await
+                .map(drop)
         };
         match written {
-            Ok(_) => return PageResponse::redirect(request.link("/gates")),
+            Ok(()) => return PageResponse::redirect(request.link("/gates")),
             Err(rejection) => problem = Some(rejection),
         }
     }

@@ -72,6 +72,11 @@ struct ChartTemplate<'a> {
     chart: &'a LineChart,
     /// The value at the upper edge.
     top: f64,
+}
+
+#[derive(Template)]
+#[template(path = "ui/chart_marks.html")]
+struct MarksTemplate<'a> {
     marks: Vec<PlacedMark<'a>>,
 }
 
@@ -92,16 +97,24 @@ impl LineChart {
         Html::of(&ChartTemplate {
             chart: self,
             top: round_up(values.fold(least, f64::max)),
-            marks: self.place_marks(),
+        })
+    }
+}
+
+impl ChartPeriod {
+    /// The SVG lines and labels of marks, which start with the oldest one.
+    pub(crate) fn marks(self, marks: &[ChartMark]) -> Html {
+        Html::of(&MarksTemplate {
+            marks: self.place_marks(marks),
         })
     }
 
     /// The newest marks get their labels first.
-    fn place_marks(&self) -> Vec<PlacedMark<'_>> {
+    fn place_marks(self, marks: &[ChartMark]) -> Vec<PlacedMark<'_>> {
         let mut free_until = f64::MAX;
         let mut placed = Vec::new();
-        for mark in self.marks.iter().rev() {
-            let percent = self.period.position(mark.at) / WIDTH * 100.0;
+        for mark in marks.iter().rev() {
+            let percent = self.position(mark.at) / WIDTH * 100.0;
             let shows_label = percent <= free_until && (percent >= LABEL_PERCENT || placed.is_empty());
             if shows_label {
                 free_until = percent - LABEL_PERCENT;
@@ -228,7 +241,8 @@ mod tests {
     #[test]
     fn labels_of_marks_do_not_overlap() {
         let chart = chart(Vec::new(), &[5, 9, 10]);
-        let shown: Vec<bool> = chart.place_marks().iter().map(|mark| mark.shows_label).collect();
+        let placed = chart.period.place_marks(&chart.marks);
+        let shown: Vec<bool> = placed.iter().map(|mark| mark.shows_label).collect();
         assert_eq!(shown, [true, false, true]);
     }
 }

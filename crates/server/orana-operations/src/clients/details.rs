@@ -104,7 +104,9 @@ impl ClientSurvey {
         let deadline = Instant::now() + TYPO_SEARCH_TIME;
         let rows = self.connections(process).flat_map(|client| client.uses());
         let described = rows.filter(|(row, _)| is_wanted(row)).map(|(row, name)| ClientUse {
-            near_match: name.and_then(|name| self.near_match(process, &name, deadline)),
+            near_match: name
+                .and_then(|name| self.near_match(process, &name, deadline))
+                .or(row.near_match),
             ..row
         });
         described.collect()

@@ -1,5 +1,6 @@
 //! Explains what clients get for the name of a service or a config.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -10,6 +11,7 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::{Message, message};
 use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, Snapshot};
 use orana_core::NamespaceId;
+use orana_member::wall_time;
 
 use super::details::unknown_client;
 use super::near_match::{NameIndex, RequestedName, TYPO_SEARCH_TIME};
@@ -140,9 +142,15 @@ impl Operations {
                     .ok_or_else(|| unknown_client(client))?,
                 None => (0..survey.processes.len()).collect(),
             };
-            Ok(requests_for(&survey, &processes, &name))
+            let requests = requests_for(&survey, &processes, &name);
+            let mut stale = processes
+                .iter()
+                .flat_map(|process| survey.stale_uses(*process, wall_time()));
+            let names = BTreeSet::from_iter(requests.iter().map(|one| (one.request.kind, &one.request.name)));
+            let is_stale = stale.any(|row| names.contains(&(row.kind, &row.name)));
+            Ok((requests, is_stale))
         });
-        let mut requests = find_requests.await?;
+        let (mut requests, is_stale) = find_requests.await?;
 
         let snapshot = self.catalog.view(caller).await?;
         let worst = requests.first().filter(|_| request.client.is_some());
@@ -151,14 +159,26 @@ impl Operations {
         }
         let mut verdict = self.judge_name(caller, &snapshot, asked.clone()).await?;
         if let Some(near_match) = worst.and_then(|worst| worst.request.near_match.as_ref()) {
-            verdict.resolves = false;
             verdict.reasons.truncate(1);
             verdict.reasons.extend(near_match.differences.iter().cloned());
+            // The first reason must explain the failure, not that other clients get instances.
+            verdict.reasons.rotate_left(usize::from(verdict.resolves));
+            verdict.resolves = false;
         }
         if let (Some(client), None) = (&request.client, worst) {
             let reason = message!(
                 ExplainClientAbsent,
                 "`{client}` does not subscribe or listen to `{name}`; `orana client get` shows what it asks for",
+                client = client,
+                name = asked.name
+            );
+            verdict.resolves = false;
+            verdict.reasons.insert(0, reason);
+        }
+        if let Some(client) = request.client.as_ref().filter(|_| is_stale && verdict.resolves) {
+            let reason = message!(
+                ExplainClientStale,
+                "`{client}` has not received a change of `{name}` for more than a minute",
                 client = client,
                 name = asked.name
             );

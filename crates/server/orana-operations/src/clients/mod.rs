@@ -7,6 +7,7 @@
 //!  details.rs, explain.rs, problems.rs ◀─ survey.rs ◀─ unresolved.rs ◀─ processes.rs
 //! ```
 
+mod clusters;
 mod details;
 mod explain;
 mod near_match;

@@ -89,6 +89,11 @@ fn is_typo(one: &str, other: &str) -> bool {
         && digits(one) == digits(other)
 }
 
+/// Whether one letter is missing or two are swapped. Profiles such as `pre` and `prd` differ in a letter on purpose.
+pub(super) fn is_profile_typo(one: &str, other: &str) -> bool {
+    is_typo(one, other) && strsim::osa_distance(one, other) == 1 && !matches!(strsim::hamming(one, other), Ok(1))
+}
+
 impl RequestedName {
     pub(super) fn namespace(&self) -> &str {
         match self {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use orana_api::clients::ClientUse;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_core::Timestamp;
 
@@ -18,6 +19,7 @@ impl ClientSurvey {
     /// One problem for each cause, however many processes have it. With `only`, just those of that process.
     pub(crate) fn problems(&self, only: Option<usize>, now: Timestamp) -> Vec<OpenProblem> {
         let mut groups = self.of_mistakes(now);
+        groups.extend(self.of_wrong_clusters(now));
         groups.extend(self.of_stale_clients(now));
         groups.extend(self.of_address_conflicts(now));
         groups.retain(|(_, processes)| only.is_none_or(|process| processes.contains(&process)));
@@ -30,6 +32,32 @@ impl ClientSurvey {
             }
         };
         groups.into_iter().map(complete).collect()
+    }
+
+    /// One problem for each service that was removed after its last instance left, and that has subscribers again.
+    pub(crate) fn of_removed_services(&self) -> impl Iterator<Item = OpenProblem> {
+        self.awaited.iter().filter_map(|(name, processes)| {
+            let RequestedName::Service(id) = name else {
+                return None;
+            };
+            let applications = processes
+                .iter()
+                .filter_map(|one| self.processes[*one].application.clone());
+            Some(OpenProblem {
+                at: Some(*self.departures.get(name)?),
+                namespaces: vec![id.namespace.to_string()],
+                count: Some(processes.len()),
+                called_by: BTreeSet::from_iter(applications).into_iter().collect(),
+                ..OpenProblem::new(OpenProblemKind::NoProvider, &id.to_string())
+            })
+        })
+    }
+
+    /// What a process has lacked for more than a minute.
+    pub(super) fn stale_uses(&self, process: usize, now: Timestamp) -> impl Iterator<Item = &ClientUse> {
+        self.connections(process)
+            .filter(move |client| client.since.is_none_or(|at| at + STALE_AFTER <= now))
+            .flat_map(move |client| client.stale_uses(now))
     }
 
     /// The start of the oldest connection. A client that only sends long polls has none.
@@ -75,14 +103,41 @@ impl ClientSurvey {
         groups.into_values().map(describe).collect()
     }
 
+    /// One for each service and application.
+    fn of_wrong_clusters(&self, now: Timestamp) -> Vec<(OpenProblem, BTreeSet<usize>)> {
+        let mut groups = BTreeMap::new();
+        for (position, process) in self.processes.iter().enumerate() {
+            if self.started_at(position).is_some_and(|at| at + STARTUP_TIME > now) {
+                continue;
+            }
+            let rows = self
+                .connections(position)
+                .flat_map(|client| client.uses_of_wrong_clusters());
+            // Spring Cloud Alibaba subscribes to its own name and cluster, even if it does not register.
+            for row in rows.filter(|row| process.application.as_ref() != Some(&row.name)) {
+                let service = row.service.as_ref().unwrap_or(&row.name);
+                let (_, processes) = groups.entry((service, &process.application)).or_insert_with(|| {
+                    let problem = OpenProblem {
+                        namespaces: vec![row.namespace.clone()],
+                        application: process.application.clone(),
+                        near_match: row.near_match.clone(),
+                        at: row.since,
+                        ..OpenProblem::new(OpenProblemKind::UnresolvedSubscription, service)
+                    };
+                    (problem, BTreeSet::new())
+                });
+                processes.insert(position);
+            }
+        }
+        groups.into_values().collect()
+    }
+
     /// One for each application and namespace. `reason` names what it lacks.
     fn of_stale_clients(&self, now: Timestamp) -> Vec<(OpenProblem, BTreeSet<usize>)> {
         let mut groups: BTreeMap<(&str, &str), (OpenProblem, BTreeSet<usize>)> = BTreeMap::new();
         for (position, process) in self.processes.iter().enumerate() {
             let subject = process.application.as_ref().unwrap_or(&process.host);
-            let established = self.connections(position);
-            let established = established.filter(|client| client.since.is_none_or(|at| at + STALE_AFTER <= now));
-            for row in established.flat_map(|client| client.stale_uses()) {
+            for row in self.stale_uses(position, now) {
                 let (_, processes) = groups.entry((subject, &row.namespace)).or_insert_with(|| {
                     let problem = OpenProblem {
                         namespaces: vec![row.namespace.clone()],

@@ -1,6 +1,8 @@
 //! Translates what clients follow and own into services, configurations and nodes. It leaves out what the caller may
 //! not see.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
@@ -11,7 +13,9 @@ use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
 
+use super::clusters::ServingClusters;
 use super::near_match::RequestedName;
+use crate::masking::sees_config_secrets;
 use crate::tree::permissions;
 
 /// One subject, shared by all clients of a member that follow it.
@@ -27,6 +31,8 @@ pub(super) struct ResolvedSubject {
     pub(super) lookup: Option<NameLookup>,
     /// Whether its last change is so old that a client that lacks it is stale.
     pub(super) is_settled: bool,
+    /// Whether it is a config whose secrets the caller may read.
+    pub(super) shows_secrets: bool,
 }
 
 /// A name that a client needs.
@@ -65,8 +71,10 @@ impl NameLookup {
 
 pub(super) struct SubjectResolver<'s> {
     snapshot: &'s Snapshot,
-    caller: &'s Caller,
+    pub(super) caller: &'s Caller,
     settled_revision: Option<i64>,
+    /// Clients choose how many filters there are, so the instances of a service are decoded only once.
+    clusters: RefCell<BTreeMap<ServiceId, ServingClusters>>,
 }
 
 pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
@@ -138,6 +146,7 @@ impl ResolvedSubject {
             node: None,
             lookup: None,
             is_settled: false,
+            shows_secrets: false,
         }
     }
 }
@@ -152,13 +161,18 @@ impl<'s> SubjectResolver<'s> {
             snapshot,
             caller,
             settled_revision,
+            clusters: RefCell::default(),
         }
     }
 
     /// A directory can have several versions of a service, so one subject can have several rows.
     pub(super) fn resolve(&self, subject: &SubscriptionTarget) -> Vec<ResolvedSubject> {
         match subject {
-            SubscriptionTarget::List { directory, service } => self.lists(directory, service.as_deref()),
+            SubscriptionTarget::List {
+                directory,
+                service,
+                clusters,
+            } => self.lists(directory, service.as_deref(), clusters),
             SubscriptionTarget::Config(id) => Vec::from_iter(self.config(id)),
             SubscriptionTarget::AllApplications if !self.caller.reads_everywhere() => Vec::new(),
             SubscriptionTarget::AllApplications => {
@@ -175,7 +189,7 @@ impl<'s> SubjectResolver<'s> {
         }
     }
 
-    fn lists(&self, directory: &ServiceDirectory, name: Option<&str>) -> Vec<ResolvedSubject> {
+    fn lists(&self, directory: &ServiceDirectory, name: Option<&str>, clusters: &str) -> Vec<ResolvedSubject> {
         let in_directory = self.snapshot.in_directory(directory);
         let subscribed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
         let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
@@ -202,11 +216,21 @@ impl<'s> SubjectResolver<'s> {
             }];
         }
         let resolved = subscribed.into_iter().map(|service| {
-            let row = ClientUse {
+            let mut row = ClientUse {
                 state: Some(UseState::Current),
-                instances: Some(service.serving),
+                instances: service
+                    .has_only_visible_providers(self.caller)
+                    .then_some(service.serving),
                 ..service_use(UseKind::Subscribes, &service.id)
             };
+            if !clusters.is_empty() {
+                let mut known = self.clusters.borrow_mut();
+                let serving = known
+                    .entry(service.id.clone())
+                    .or_insert_with(|| ServingClusters::of(service));
+                row.instances = Some(serving.count(clusters));
+                row.near_match = serving.near_match(&service.id, clusters);
+            }
             ResolvedSubject {
                 lookup: lookup(&service.id, service.provider_count()),
                 is_settled: Some(service.revision) <= self.settled_revision,
@@ -247,12 +271,12 @@ impl<'s> SubjectResolver<'s> {
                     .versions(&id.history_path(state))
                     .next()
                     .map(|newest| newest.number);
-                row.since = config.current.map(|current| current.modified_at);
             }
         }
         Some(ResolvedSubject {
             lookup: NameLookup::of_config(id, !is_missing),
             is_settled,
+            shows_secrets: sees_config_secrets(self.caller, id),
             // Protocol adapters name a revision only for a listener that is behind.
             ..ResolvedSubject::new(row, i64::MAX)
         })
@@ -260,7 +284,7 @@ impl<'s> SubjectResolver<'s> {
 
     fn node(&self, path: &str) -> Vec<ResolvedSubject> {
         if lists_instances(path) {
-            return self.lists(&ServiceDirectory::public(path), None);
+            return self.lists(&ServiceDirectory::public(path), None, "");
         }
         if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));

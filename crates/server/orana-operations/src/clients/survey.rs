@@ -42,6 +42,10 @@ pub(crate) struct ClientSurvey {
     pub(super) existing_namespaces: BTreeSet<String>,
     /// The unanswered services that had instances, and whose near match is not where those went.
     lost: BTreeSet<RequestedName>,
+    /// The services that are not in the registry, each with the processes that wait for it.
+    pub(super) awaited: BTreeMap<RequestedName, Vec<usize>>,
+    /// When those of them that once had instances lost the last one.
+    pub(super) departures: BTreeMap<RequestedName, Timestamp>,
 }
 
 /// The surveys that may still be shown, the oldest one first.
@@ -145,6 +149,8 @@ impl ClientSurvey {
         let namespaces = Namespace::all(snapshot)?.into_iter();
         Ok(ClientSurvey {
             existing_namespaces: namespaces.map(|namespace| namespace.id.to_string()).collect(),
+            awaited: awaited_services(&requests, snapshot),
+            departures: BTreeMap::new(),
             table,
             processes,
             requests,
@@ -179,6 +185,18 @@ impl ClientSurvey {
         let similar = similar.or_else(|| self.index.unmapped_application(name))?;
         (!requests.answered.contains(&similar.name)).then(|| similar.describe(name))
     }
+}
+
+fn awaited_services(requests: &[ProcessRequests], snapshot: &Snapshot) -> BTreeMap<RequestedName, Vec<usize>> {
+    let exists = |id: &ServiceId| snapshot.in_directory(id.directory()).any(|service| service.id == *id);
+    let mut awaited: BTreeMap<RequestedName, Vec<usize>> = BTreeMap::new();
+    for (position, process) in requests.iter().enumerate() {
+        for name in process.missing_services() {
+            awaited.entry(name.clone()).or_default().push(position);
+        }
+    }
+    awaited.retain(|name, _| matches!(name, RequestedName::Service(id) if !exists(id)));
+    awaited
 }
 
 pub(super) fn add_configs(index: &mut NameIndex, snapshot: &Snapshot) {
@@ -242,6 +260,7 @@ impl Operations {
         }
         let lost = &survey.lost;
         survey.mistakes.retain(|mistake| !lost.contains(&mistake.requested));
+        survey.departures = self.last_departures(caller, survey.awaited.keys()).await;
 
         let survey = Arc::new(survey);
         self.surveys.insert(caller, &survey, Instant::now());

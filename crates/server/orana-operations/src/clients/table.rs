@@ -11,7 +11,9 @@ use ahash::RandomState;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
-use orana_catalog::{ClientLabel, ClientReport, Instance, MemberClients, Registration, Service, ServiceId, Snapshot};
+use orana_catalog::{
+    ClientLabel, ClientReport, DeliveryReceipt, Instance, MemberClients, Registration, Service, ServiceId, Snapshot,
+};
 use orana_core::Timestamp;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Address, ClientProtocol, LeaseId};
@@ -19,8 +21,10 @@ use orana_state::{Address, ClientProtocol, LeaseId};
 use super::near_match::RequestedName;
 use super::processes::ConnectionFacts;
 use super::subjects::{NameLookup, ResolvedSubject, SubjectResolver, service_use};
+use super::survey::STALE_AFTER;
 use super::unresolved::ProcessRequests;
 use crate::inventory::{describe_protocol_kind, may_read_details};
+use crate::masking::mask_reason;
 use crate::monitor::is_monitor_interface;
 use crate::search_words::SearchWords;
 
@@ -66,6 +70,7 @@ struct ClientKey {
 struct ClientSubscription {
     subject: Arc<ResolvedSubject>,
     is_behind: bool,
+    receipt: DeliveryReceipt,
     /// Why it is behind, if it has rejected the latest version.
     rejection: Option<String>,
 }
@@ -98,6 +103,14 @@ fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKi
         Some(ClientProtocol::Eureka) => Some((Protocol::Eureka, ClientKind::Renewal)),
         Some(ClientProtocol::Http) => Some((Protocol::Http, ClientKind::Renewal)),
         Some(ClientProtocol::Import | ClientProtocol::Site) => None,
+    }
+}
+
+impl ClientSubscription {
+    /// The first missed change counts. If its time is unknown, it is at least as old as the latest one.
+    fn is_stale(&self, now: Timestamp) -> bool {
+        let is_overdue = self.receipt.pending_since.is_some_and(|at| at + STALE_AFTER <= now);
+        self.is_behind && (is_overdue || self.subject.is_settled)
     }
 }
 
@@ -222,6 +235,14 @@ impl TableBuilder {
         let resolve = |subject| resolver.resolve(subject).into_iter().map(Arc::new).collect();
         let subjects: Vec<Vec<Arc<ResolvedSubject>>> = report.subjects.iter().map(resolve).collect();
         for reported in report.clients {
+            // Anyone can register an instance at the host of another team's poller, and would then get its label.
+            let mut followed = reported
+                .subscriptions
+                .iter()
+                .filter_map(|entry| subjects.get(entry.subject));
+            if reported.address.port() == 0 && !resolver.caller.reads_everywhere() && followed.all(Vec::is_empty) {
+                continue;
+            }
             let key = ClientKey {
                 protocol: describe_protocol_kind(reported.protocol),
                 host: reported.address.ip().to_canonical().to_string(),
@@ -244,7 +265,8 @@ impl TableBuilder {
                 let resolved = subjects.get(entry.subject).into_iter().flatten();
                 client.subscriptions.extend(resolved.map(|subject| ClientSubscription {
                     is_behind: entry.revision.is_some_and(|revision| revision < subject.revision),
-                    rejection: rejected.map(|(_, reason)| reason.clone()),
+                    receipt: entry.receipt,
+                    rejection: rejected.map(|(_, reason)| mask_reason(reason, subject.shows_secrets)),
                     subject: subject.clone(),
                 }));
             }
@@ -387,12 +409,15 @@ impl KnownClient {
         })
     }
 
+    /// The subscriptions whose cluster filter excludes all serving instances.
+    pub(super) fn uses_of_wrong_clusters(&self) -> impl Iterator<Item = &ClientUse> {
+        let rows = self.subscriptions.iter().map(|one| &one.subject.row);
+        rows.filter(|row| row.near_match.is_some())
+    }
+
     /// What it has lacked for more than a minute. A stream has no acknowledgments, so nothing is known about it.
-    pub(super) fn stale_uses(&self) -> impl Iterator<Item = &ClientUse> {
-        let stale = self
-            .subscriptions
-            .iter()
-            .filter(|one| one.is_behind && one.subject.is_settled);
+    pub(super) fn stale_uses(&self, now: Timestamp) -> impl Iterator<Item = &ClientUse> {
+        let stale = self.subscriptions.iter().filter(move |one| one.is_stale(now));
         stale
             .filter(|one| self.kind != ClientKind::Stream || one.rejection.is_some())
             .map(|one| &one.subject.row)
@@ -479,8 +504,9 @@ impl KnownClient {
             if subscription.is_behind {
                 row.state = Some(UseState::Behind);
                 row.version = None;
-                row.since = None;
             }
+            row.version = subscription.receipt.version.or(row.version);
+            row.since = subscription.receipt.received_at;
             if subscription.rejection.is_some() {
                 row.state = Some(UseState::Rejected);
                 row.rejection.clone_from(&subscription.rejection);
@@ -533,15 +559,16 @@ impl KnownClient {
     }
 
     /// A host can poll one list at several members, and a connection can follow several clusters of one service.
-    /// The newest reading counts.
+    /// A cluster with instances counts, and then the newest reading.
     fn remove_repeated_subscriptions(&mut self) {
         fn identity(subscription: &ClientSubscription) -> (UseKind, &str, Option<&str>, &str, Option<&str>) {
             let row = &subscription.subject.row;
             let node = subscription.subject.node.as_deref();
             (row.kind, &row.namespace, row.group.as_deref(), &row.name, node)
         }
+        let rank = |one: &ClientSubscription| (one.subject.row.near_match.is_some(), one.is_behind);
         self.subscriptions
-            .sort_by(|one, other| (identity(one), one.is_behind).cmp(&(identity(other), other.is_behind)));
+            .sort_by(|one, other| (identity(one), rank(one)).cmp(&(identity(other), rank(other))));
         self.subscriptions
             .dedup_by(|one, other| identity(one) == identity(other));
     }

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, stem};
+use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, is_profile_typo, stem};
 
 /// The names that one process asks for.
 #[derive(Default)]
@@ -33,6 +33,13 @@ const MAX_SIBLING_ANSWERS: usize = 8;
 const MAX_EXAMINED_NAMES: usize = 200;
 
 impl ProcessRequests {
+    /// The services that it needs and for which it gets no instances. Spring Cloud Alibaba subscribes to the application's
+    /// own name, even if the application does not register.
+    pub(super) fn missing_services(&self) -> impl Iterator<Item = &RequestedName> {
+        let examined = self.unanswered.iter().take(MAX_EXAMINED_NAMES);
+        examined.filter(|name| !name.is_config() && self.application.as_deref() != Some(name.name()))
+    }
+
     /// The unanswered names, grouped by what they are alternatives of. Spring asks for `pay`, `pay.yaml` and
     /// `pay-PROFILE.yaml`, and needs only one of them.
     fn alternatives(&self) -> Vec<Alternatives<'_>> {
@@ -40,19 +47,13 @@ impl ProcessRequests {
         let configs = examined.clone().chain(&self.answered).filter(|name| name.is_config());
         let stems = configs.map(|name| stem(name.name()));
         let stems = BTreeSet::from_iter(stems.chain(self.application.as_deref()));
-        let mut services = Vec::new();
+        let services = self.missing_services().map(|name| Alternatives {
+            names: vec![name],
+            has_answer: false,
+        });
         let mut by_base: BTreeMap<&str, Vec<&RequestedName>> = BTreeMap::new();
-        for name in examined {
-            if name.is_config() {
-                by_base.entry(base_among(&stems, name)).or_default().push(name);
-            } else if self.application.as_deref() != Some(name.name()) {
-                // Spring Cloud Alibaba subscribes to the application's own name, even if the application does not
-                // register.
-                services.push(Alternatives {
-                    names: vec![name],
-                    has_answer: false,
-                });
-            }
+        for name in examined.filter(|name| name.is_config()) {
+            by_base.entry(base_among(&stems, name)).or_default().push(name);
         }
         let answered = self.answered.iter().filter(|name| name.is_config());
         let answered = BTreeSet::from_iter(answered.map(|name| base_among(&stems, name)));
@@ -60,7 +61,7 @@ impl ProcessRequests {
             names,
             has_answer: answered.contains(base),
         });
-        services.into_iter().chain(configs).collect()
+        services.chain(configs).collect()
     }
 }
 
@@ -100,6 +101,9 @@ pub(super) fn find_mistakes(processes: &[ProcessRequests], index: &NameIndex, de
             let mut found = Vec::new();
             for &name in &alternatives.names {
                 let mut meant = answer_of_sibling(process, name, &by_application);
+                if meant.is_none() && Instant::now() <= deadline {
+                    meant = spelling_of_sibling(process, name, &by_application);
+                }
                 if meant.is_none() && !alternatives.has_answer {
                     meant = searched
                         .entry(name)
@@ -139,6 +143,23 @@ fn answer_of_sibling(
         return None;
     }
     name.nearest(answers.iter().copied())
+}
+
+/// The config that other processes of the application get, if this process misspells its profile.
+fn spelling_of_sibling<'r>(
+    process: &'r ProcessRequests,
+    name: &'r RequestedName,
+    by_application: &AnswersByApplication<'r>,
+) -> Option<SimilarName> {
+    let (application, namespace) = (process.application.as_deref()?, name.namespace());
+    let answers = by_application
+        .range((application, namespace, "")..)
+        .take_while(|(key, _)| (key.0, key.1) == (application, namespace))
+        .flat_map(|(_, answers)| answers.iter().copied())
+        .take(MAX_EXAMINED_NAMES);
+    name.nearest(
+        answers.filter(|answer| !process.answered.contains(answer) && is_profile_typo(name.name(), answer.name())),
+    )
 }
 
 #[cfg(test)]
@@ -187,7 +208,7 @@ mod tests {
             (&["#pay.yaml", "#pay.properties"], &[spring, "pay #pay #pay.properties"]),
             (
                 &["#pay.yaml", "#pay-prd.yaml"],
-                &[spring, "pay #pay.yaml #pay-prd.yaml"],
+                &["pay #pay.yaml #pay-pre.yaml", "pay #pay.yaml #pay-prd.yaml"],
             ),
             (&["ship"], &["cart ship test/G/ship"]),
         ] {
@@ -213,6 +234,11 @@ mod tests {
                 &["#pay.yaml", "#pay-prod.yaml"],
                 &["pay #pay.yaml #pay-prod.yaml", "pay #pay.yaml #pay-prod.yml"],
                 "1: pay-prod.yml -> pay-prod.yaml",
+            ),
+            (
+                &["#pay.yaml", "#pay-prod.yaml"],
+                &["pay #pay.yaml #pay-prod.yaml", "pay #pay.yaml #pay-prd.yaml"],
+                "1: pay-prd.yaml -> pay-prod.yaml",
             ),
         ] {
             assert_eq!(mistakes(existing, processes), [expected]);

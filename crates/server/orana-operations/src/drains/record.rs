@@ -153,7 +153,16 @@ impl DrainRecord {
         if caller.writes_everywhere() {
             return true;
         }
-        !self.is_whole_site() && self.is_granted(|namespace, path| caller.may_write(namespace, path))
+        // An unconfined drain also hides the instances that other teams have registered at its address since.
+        let covers_its_reach = self.owner.is_some()
+            || caller.account().is_none()
+            || self
+                .namespace
+                .as_ref()
+                .is_some_and(|namespace| caller.may_write(namespace, "/"));
+        !self.is_whole_site()
+            && covers_its_reach
+            && self.is_granted(|namespace, path| caller.may_write(namespace, path))
     }
 
     fn is_granted(&self, permits: impl Fn(&str, &str) -> bool) -> bool {

@@ -20,7 +20,7 @@ pub(crate) struct MemberLog {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Standing {
     pub(crate) is_leader: bool,
-    /// `None` for a single server, and until a member has had quorum for the first time.
+    /// `None` for a single server, during an election, and until a member has had quorum for the first time.
     pub(crate) has_quorum: Option<bool>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) struct Standing {
 fn advance(previous: Standing, mut current: Standing) -> (Standing, Vec<MemberEventKind>) {
     let mut events = Vec::new();
     match (previous.has_quorum, current.has_quorum) {
-        (None, Some(false)) => current.has_quorum = None,
+        (None, Some(false)) | (_, None) => current.has_quorum = previous.has_quorum,
         (Some(true), Some(false)) => events.push(MemberEventKind::QuorumLost),
         (Some(false), Some(true)) => events.push(MemberEventKind::QuorumRestored),
         _ => {}
@@ -101,16 +101,18 @@ mod tests {
     }
 
     #[test]
-    fn waiting_for_the_first_quorum_is_no_loss() {
+    fn waiting_for_the_first_quorum_or_for_an_election_is_no_loss() {
         let mut standing = Standing::default();
         for (is_leader, has_quorum, expected) in [
-            (false, false, &[][..]),
-            (false, true, &[]),
-            (false, false, &[QuorumLost]),
-            (true, true, &[QuorumRestored, Elected]),
-            (true, true, &[]),
+            (false, Some(false), &[][..]),
+            (false, Some(true), &[]),
+            (false, None, &[]),
+            (false, Some(true), &[]),
+            (false, None, &[]),
+            (false, Some(false), &[QuorumLost]),
+            (true, Some(true), &[QuorumRestored, Elected]),
+            (true, Some(true), &[]),
         ] {
-            let has_quorum = Some(has_quorum);
             let (next, events) = advance(standing, Standing { is_leader, has_quorum });
             assert_eq!(events, expected);
             standing = next;

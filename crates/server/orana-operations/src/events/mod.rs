@@ -6,6 +6,7 @@ mod deliveries;
 mod member_log;
 mod order;
 mod recent_log;
+mod retention;
 mod store;
 mod timeline;
 
@@ -153,8 +154,13 @@ impl Operations {
     }
 
     /// The entries of all members that the caller may see, the newest one first.
-    pub(crate) async fn search_events(&self, caller: &Caller, query: EventQuery) -> Vec<StoredEvent<String>> {
+    pub(crate) async fn search_events(&self, caller: &Caller, mut query: EventQuery) -> Vec<StoredEvent<String>> {
+        query.scopes = caller
+            .reading_bindings()
+            .map(|binding| binding.scopes.clone())
+            .collect();
         let limit = query.limit;
+        let is_shared = query.limit_of_a_namespace.is_some();
         let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Events(query)).await;
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
         if !caller.overrides_acls() {
@@ -162,7 +168,11 @@ impl Operations {
             entries.retain(|entry| !is_protected(&state, &entry.namespace, &entry.directory));
         }
         let mut entries = order::join_entries(entries);
-        entries.truncate(limit);
+        if is_shared {
+            retention::truncate_fairly(&mut entries, limit);
+        } else {
+            entries.truncate(limit);
+        }
         if !caller.sees_everything() {
             entries
                 .iter_mut()

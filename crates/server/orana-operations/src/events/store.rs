@@ -1,18 +1,20 @@
 //! The files of the event log.
 //!
 //! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
-//! limit. The files are not flushed, because the other members have the same entries.
+//! limit. A share of each namespace's entries then moves to the reserve file. The files are not flushed,
+//! because the other members have the same entries.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_access::AccessScopes;
 use orana_catalog::ServiceId;
 use orana_core::registry::tree;
 use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
@@ -24,13 +26,19 @@ use orana_state::{
 use serde::{Deserialize, Serialize};
 
 use super::blocks::{EventBlock, decode_entries, subject_hash};
+use super::retention::{compact, truncate_fairly};
 use crate::search_words::SearchWords;
 
 const FILES: usize = 32;
+/// The number of the file with what remains of the deleted ones. A search reads it last.
+const RESERVE: u64 = 0;
+/// The reserve is as large as this many files.
+const RESERVE_FILES: usize = 2;
 const FLUSH_BYTES: usize = 256 << 10;
 const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
 /// Further entries are dropped while the disk hangs.
 const MAX_PENDING_BYTES: usize = 16 << 20;
+const MAX_DRAINED_INSTANCES: usize = 2_000;
 
 /// Stands for the revision of a provisional change, which belongs to no log.
 const NO_REVISION: i64 = 0;
@@ -67,10 +75,13 @@ pub(crate) struct EventQuery {
     pub(crate) from: Option<Timestamp>,
     pub(crate) to: Option<Timestamp>,
     pub(crate) limit: usize,
-    /// Keeps a busy namespace from displacing the entries of the others.
+    /// Keeps a busy namespace from displacing the entries of the others. The namespaces then also share `limit`.
     pub(crate) limit_of_a_namespace: Option<usize>,
     /// Limits the search to the newest files.
     pub(crate) max_files: Option<usize>,
+    /// One of these must permit reading an entry, so that other teams' entries do not use up the limit. Empty for all.
+    #[serde(default)]
+    pub(crate) scopes: Vec<AccessScopes>,
 }
 
 pub(crate) struct EventLog {
@@ -99,6 +110,9 @@ struct EventWriter {
 
 impl InstanceObserver for EventLog {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
+        if change.is_superseded {
+            return;
+        }
         let (revision, client) = match change.origin {
             ChangeOrigin::Log => (change.zxid.0, describe_client(change.identities)),
             ChangeOrigin::Provisional => (NO_REVISION, describe_client(change.identities)),
@@ -179,16 +193,32 @@ impl EventLog {
             fs::create_dir(&self.directory)?;
         }
         let files = numbered_files(&self.directory);
-        let mut total = self.max_bytes / FILES;
-        for (_, path) in &files {
+        let mut total = self.max_bytes / FILES * (1 + RESERVE_FILES);
+        let mut dropped = Vec::new();
+        for (_, path) in files.iter().filter(|(number, _)| *number != RESERVE) {
             total += fs::metadata(path)?.len() as usize;
             if total > self.max_bytes {
-                fs::remove_file(path)?;
+                dropped.push(path);
             }
+        }
+        for path in dropped.into_iter().rev() {
+            // A full disk must not keep the file from being deleted.
+            let reserved = self.add_to_reserve(path);
+            fs::remove_file(path)?;
+            reserved?;
         }
         Ok(self
             .directory
             .join(files.first().map_or(1, |(newest, _)| newest + 1).to_string()))
+    }
+
+    fn add_to_reserve(&self, dropped: &Path) -> io::Result<()> {
+        let reserve = self.directory.join(RESERVE.to_string());
+        let files = [fs::read(&reserve).unwrap_or_default(), fs::read(dropped)?];
+        let replacement = reserve.with_extension("new");
+        fs::write(&replacement, compact(&files, self.max_bytes / FILES * RESERVE_FILES))?;
+        self.blocks.lock().remove(&RESERVE);
+        fs::rename(replacement, reserve)
     }
 
     pub(crate) fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
@@ -207,6 +237,7 @@ impl EventLog {
                     .iter()
                     .any(|(wanted, names)| wanted.covers(&address) || names.iter().any(|wanted| wanted == name))
             };
+            let permits = |scopes: &AccessScopes| scopes.permit_reading(entry.namespace, entry.directory);
             query.from <= Some(entry.at)
                 && query.to.is_none_or(|to| entry.at <= to)
                 && query
@@ -215,6 +246,7 @@ impl EventLog {
                     .is_none_or(|namespace| namespace == entry.client_namespace())
                 && (query.events.is_empty() || query.events.contains(&entry.event))
                 && (subjects.is_empty() || has_subject())
+                && (query.scopes.is_empty() || query.scopes.iter().any(permits))
                 && (words.is_empty() || words.occur_in(&entry.search_text()))
         };
         let mut hashes = Vec::new();
@@ -236,11 +268,14 @@ impl EventLog {
             })
         };
         for (number, path) in files.iter().take(query.max_files.unwrap_or(usize::MAX)) {
+            // The reserve must not be replaced until its blocks are known.
+            let writer = (*number == RESERVE).then(|| self.writer.lock());
             // The writer may have deleted the file in the meantime.
             let Ok(file) = File::open(path) else {
                 continue;
             };
             let blocks = self.blocks_of(*number, &file);
+            drop(writer);
             for block in blocks
                 .iter()
                 .rev()
@@ -249,21 +284,36 @@ impl EventLog {
                 let bytes = read_range(&file, &block.bytes);
                 let entries = decode_entries(&bytes).map(|(entry, _)| entry);
                 let matching: Vec<_> = entries.filter(matches).collect();
-                let newest = matching
-                    .iter()
-                    .rev()
-                    .filter(&mut has_room)
-                    .take(query.limit - found.len());
+                let newest = matching.iter().rev().filter(&mut has_room).take(query.limit);
                 found.extend(newest.map(StoredEvent::to_owned));
-                if found.len() == query.limit {
+                if query.limit_of_a_namespace.is_none() && found.len() >= query.limit {
+                    found.truncate(query.limit);
                     return found;
+                }
+                if found.len() / 2 > query.limit {
+                    truncate_fairly(&mut found, query.limit);
                 }
             }
             if blocks.first().is_some_and(|first| Some(first.starts_at) < query.from) {
                 break;
             }
         }
+        truncate_fairly(&mut found, query.limit);
         found
+    }
+
+    /// The namespaces in which the latest drain of an address up to `revision` took out instances.
+    pub(crate) fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
+        let mut drained = self.search(&EventQuery {
+            subjects: vec![address.to_owned()],
+            events: vec![InstanceEvent::Drained],
+            limit: MAX_DRAINED_INSTANCES,
+            ..EventQuery::default()
+        });
+        drained.retain(|entry| entry.revision <= revision);
+        let latest = drained.iter().map(|entry| entry.revision).max();
+        let of_latest = drained.iter().filter(|entry| Some(entry.revision) == latest);
+        of_latest.map(|entry| entry.client_namespace().to_owned()).collect()
     }
 
     /// The blocks of a file, including what was appended since the previous search.
@@ -292,7 +342,7 @@ fn read_range(file: &File, range: &Range<usize>) -> Vec<u8> {
 }
 
 /// The files whose names are numbers, the highest one first.
-pub(crate) fn numbered_files(directory: &std::path::Path) -> Vec<(u64, PathBuf)> {
+pub(crate) fn numbered_files(directory: &Path) -> Vec<(u64, PathBuf)> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let mut files: Vec<_> = entries
         .filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
@@ -405,6 +455,7 @@ mod tests {
                 variant: ServiceVariant::default(),
                 event: InstanceEvent::Registered,
                 origin,
+                is_superseded: false,
                 identities: &[],
             });
         }
@@ -446,6 +497,7 @@ mod tests {
                 variant: ServiceVariant::default(),
                 event: InstanceEvent::Registered,
                 origin: ChangeOrigin::Log,
+                is_superseded: false,
                 identities: &[],
             });
             if is_rare {
@@ -455,6 +507,52 @@ mod tests {
             }
         }
         assert!(event_log.blocks.lock()[&1].len() > 4);
+    }
+
+    #[test]
+    fn a_flood_in_other_namespaces_does_not_displace_a_crash() {
+        for (flooder, namespaces) in [("", 1), ("", 10), ("dev", 2_000)] {
+            let directory = tempfile::tempdir().unwrap();
+            let event_log = EventLog::new(directory.path().join("events"), 32_000);
+            let add = |namespace: &str, user: &str, event| {
+                let entry = StoredEvent {
+                    revision: 1,
+                    at: Timestamp::UNIX_EPOCH,
+                    event,
+                    namespace,
+                    directory: "/services/shop",
+                    version: "",
+                    group: "",
+                    host: "h",
+                    port: 1,
+                    client: [user, "", ""],
+                    origin: ChangeOrigin::Log,
+                };
+                postcard::to_io(&entry, &mut event_log.pending.lock().encoded).unwrap();
+                event_log.flush();
+            };
+            let query = EventQuery {
+                limit: 2 * (namespaces + 1),
+                limit_of_a_namespace: Some(4),
+                ..EventQuery::default()
+            };
+            add("prod", "ann", InstanceEvent::Registered);
+            add("prod", "", InstanceEvent::Expired);
+            for number in 1..=2_000 {
+                add(&format!("dev{}", number % namespaces), flooder, InstanceEvent::Closed);
+                if number % 500 == 0 {
+                    let found = event_log.search(&query);
+                    let of_prod = found.iter().filter(|entry| entry.namespace == "prod");
+                    let events = Vec::from_iter(of_prod.map(|entry| entry.event));
+                    assert_eq!(
+                        events,
+                        [InstanceEvent::Expired, InstanceEvent::Registered],
+                        "{namespaces}"
+                    );
+                    assert!(found.len() <= query.limit);
+                }
+            }
+        }
     }
 
     #[test]
@@ -474,6 +572,7 @@ mod tests {
                 variant: ServiceVariant::default(),
                 event,
                 origin: Default::default(),
+                is_superseded: false,
                 identities: &[],
             });
             event_log.flush();

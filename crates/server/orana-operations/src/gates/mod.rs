@@ -4,15 +4,15 @@
 mod opener;
 mod readiness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Caller;
-use orana_api::gates::{DeleteGate, Gate, GateList, GateSettings, HeldInstance, ListGates, SetGate};
+use orana_api::gates::{DeleteGate, Gate, GateList, GateResult, GateSettings, HeldInstance, ListGates, SetGate};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{TimeSpan, Written, message};
-use orana_catalog::{DEFAULT_GROUP, ServiceId, Snapshot};
+use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, ServiceKind, Snapshot};
 use orana_core::audit::AuditEvent;
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId, ServiceKey, percent};
@@ -22,7 +22,7 @@ use orana_state::{Area, Record, ServiceDirectory, path};
 use orana_wire::nacos::ServiceName;
 
 use crate::health_endpoint::EndpointOverrides;
-use crate::inventory::{may_read_details, parse_namespace};
+use crate::inventory::{ServiceRef, may_read_details, parse_namespace};
 use crate::{OperationError, OperationResult, Operations};
 
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
@@ -65,6 +65,42 @@ impl GateSubject {
             directory: Some(id.directory().clone()),
             namespace,
         })
+    }
+
+    /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
+    /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
+    fn resolve(snapshot: &Snapshot, namespace: &str, service: Option<&str>) -> OperationResult<GateSubject> {
+        let mut subject = GateSubject::parse(namespace, service)?;
+        let has_gate = snapshot.state().record(Area::ReadinessGates, &subject.key()).is_some();
+        let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(snapshot)) else {
+            return Ok(subject);
+        };
+        let namespace = Some(subject.namespace.to_string());
+        let mut found = ServiceRef::new(name, &namespace, &None).find_all(snapshot);
+        if found.is_empty() {
+            found = ServiceRef::new(&name.to_lowercase(), &namespace, &None).find_all(snapshot);
+        }
+        let directories = BTreeSet::from_iter(found.iter().map(|service| service.id.directory()));
+        if directories.len() > 1 {
+            return Err(OperationError::field(
+                "service",
+                "it exists in several groups; use `NAME@GROUP`",
+            ));
+        }
+        if let Some(&directory) = directories.first() {
+            subject.directory = Some(directory.clone());
+        }
+        Ok(subject)
+    }
+
+    /// A Dubbo 2 application has no service of its own, but its gate covers its interfaces.
+    fn is_registered(&self, snapshot: &Snapshot) -> bool {
+        let (Some(directory), Some(name)) = (&self.directory, self.service_name()) else {
+            return true;
+        };
+        let is_own_interface =
+            |service: &Arc<Service>| service.kind == ServiceKind::Interface && service.id.namespace == self.namespace;
+        snapshot.in_directory(directory).next().is_some() || snapshot.involving(&name).any(is_own_interface)
     }
 
     fn of_key(namespace: &str, directory: &str) -> GateSubject {
@@ -213,16 +249,23 @@ impl Operations {
     }
 
     /// Sets the readiness gate of a service or a namespace.
-    pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> OperationResult<Written> {
-        let subject = GateSubject::parse(&request.namespace, request.service.as_deref())?;
+    pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> OperationResult<GateResult> {
+        let snapshot = self.catalog.view(caller).await?;
+        let subject = GateSubject::resolve(&snapshot, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         let write = to_policy(request.settings)?.put(&subject.key());
-        self.write_records(caller, subject.note(false), vec![write]).await
+        let written = self.write_records(caller, subject.note(false), vec![write]).await?;
+        Ok(GateResult {
+            revision: written.revision,
+            service: subject.service_name(),
+            is_unknown_service: !subject.is_registered(&snapshot),
+        })
     }
 
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
     pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> OperationResult<Written> {
-        let subject = GateSubject::parse(&request.namespace, request.service.as_deref())?;
+        let snapshot = self.catalog.view(caller).await?;
+        let subject = GateSubject::resolve(&snapshot, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         if self
             .member

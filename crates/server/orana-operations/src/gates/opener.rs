@@ -101,6 +101,21 @@ fn judge_probe(previous: HoldReason, outcome: ProbeOutcome) -> Verdict {
     })
 }
 
+/// Whether the gate would hold an instance because of this outcome.
+pub(super) fn is_not_ready(outcome: ProbeOutcome) -> bool {
+    judge_probe(HoldReason::FirstProbe, outcome) == Verdict::Keep(HoldReason::NotReady)
+}
+
+/// `None` if the policy has no probe, or the instance no endpoint.
+pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Option<HttpProbe> {
+    let probe = policy.probe.as_ref()?;
+    let overrides = EndpointOverrides {
+        port: probe.port,
+        path: probe.path.as_deref(),
+    };
+    health_probe(instance, overrides, READINESS_GROUP)
+}
+
 fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
@@ -119,14 +134,7 @@ fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
             round.decided.push((stored, Verdict::Release));
             continue;
         }
-        let probe = policy.and_then(|policy| policy.probe).and_then(|probe| {
-            let overrides = EndpointOverrides {
-                port: probe.port,
-                path: probe.path.as_deref(),
-            };
-            health_probe(instance, overrides, READINESS_GROUP)
-        });
-        match probe {
+        match policy.and_then(|policy| readiness_probe(instance, &policy)) {
             Some(probe) => round
                 .probes
                 .entry((service.id.namespace.clone(), probe))

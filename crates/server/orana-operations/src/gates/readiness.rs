@@ -4,17 +4,48 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_api::gates::{GetReadiness, Readiness};
-use orana_catalog::ServiceKind;
+use orana_catalog::{Instance, Service, ServiceKind, Snapshot};
 use orana_member::wall_time;
 
+use super::opener::{is_not_ready, readiness_probe};
 use crate::inventory::{may_read_details, parse_address};
 use crate::{OperationResult, Operations};
 
 const MAX_REASONS: usize = 10;
 
 impl Operations {
+    /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
+    async fn failing_probes(&self, snapshot: &Snapshot, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
+        let mut probes = BTreeMap::new();
+        for (service, instance) in found {
+            let is_interface = service.kind == ServiceKind::Interface;
+            let application = if is_interface { &**instance.application() } else { "" };
+            if probes.len() < MAX_REASONS
+                && !instance.is_persistent()
+                && let Some((_, policy)) = snapshot.state().gate_policy(service.id.directory(), application)
+                && let Some(probe) = readiness_probe(instance, &policy)
+            {
+                probes.insert(probe, &service.id);
+            }
+        }
+        let outcomes = Vec::from_iter(
+            probes
+                .iter()
+                .map(|(probe, id)| self.catalog.probe(&id.namespace, probe)),
+        );
+        let outcomes = join_all(outcomes).await;
+        let failing = probes
+            .values()
+            .zip(outcomes)
+            .filter(|(_, outcome)| is_not_ready(*outcome));
+        failing
+            .map(|(id, _)| format!("{id}: listed, but its readiness probe fails"))
+            .collect()
+    }
+
     /// Tells whether the instances at an address are serving, and how many of their consumers have a list with them.
     pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> OperationResult<Readiness> {
         let address = parse_address("address", &request.address)?;
@@ -40,6 +71,9 @@ impl Operations {
             missing_clients: false,
             unresponsive_members: Vec::new(),
         };
+        if readiness.not_serving.is_empty() {
+            readiness.not_serving = self.failing_probes(&snapshot, &found).await;
+        }
         if found.is_empty() || !readiness.not_serving.is_empty() {
             return Ok(readiness);
         }

@@ -25,12 +25,12 @@ use orana_state::State;
 use orana_state::audit::AuditNote;
 
 use super::configs::next_version;
-use super::planned_change::PlannedChange;
+use super::planned_change::{PlannedChange, PlannedWrite};
 use super::validation;
 use super::versions::{describe_current, etag, text_of};
 use crate::audit::unless_empty;
 use crate::inventory::describe_protocol_kind;
-use crate::masking::{check_masks, sees_config_secrets};
+use crate::masking::{check_masks, mask_reason, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 1_000;
@@ -286,7 +286,11 @@ fn unmatched_selectors(audience: &Audience, receivers: &[ConfigListener]) -> Opt
     })
 }
 
-pub(super) fn describe_each(config: &Config, listeners: Vec<orana_catalog::ConfigListener>) -> Vec<ConfigListener> {
+pub(super) fn describe_each(
+    config: &Config,
+    listeners: Vec<orana_catalog::ConfigListener>,
+    sees_secrets: bool,
+) -> Vec<ConfigListener> {
     let mut described = Vec::new();
     for listener in listeners {
         let client = listener.client.as_ref();
@@ -297,7 +301,10 @@ pub(super) fn describe_each(config: &Config, listeners: Vec<orana_catalog::Confi
             reported_address: client.map(|client| client.address.clone()),
             labels: client.map(|client| client.labels.to_vec()).unwrap_or_default(),
             current: listener.is_current,
-            rejection: listener.rejection.clone(),
+            rejection: listener
+                .rejection
+                .as_deref()
+                .map(|reason| mask_reason(reason, sees_secrets)),
             canary: audience.is_some_and(is_canary),
             tag: match audience {
                 Some(Audience::Tag(tag)) => Some(tag.clone()),
@@ -324,13 +331,14 @@ impl Operations {
         let (listeners, unresponsive_members) = self.catalog.ask_for_listeners(&id).await;
         Ok(ListenerList {
             latest,
-            listeners: describe_each(&config, listeners),
+            listeners: describe_each(&config, listeners, sees_config_secrets(caller, &id)),
             incomplete: !unresponsive_members.is_empty(),
         })
     }
 
-    pub(super) async fn describe_listeners(&self, config: &Config) -> Vec<ConfigListener> {
-        describe_each(config, self.catalog.config_listeners(&config.id).await)
+    pub(super) async fn describe_listeners(&self, caller: &Caller, config: &Config) -> Vec<ConfigListener> {
+        let listeners = self.catalog.config_listeners(&config.id).await;
+        describe_each(config, listeners, sees_config_secrets(caller, &config.id))
     }
 
     /// Shows a text to some Nacos clients first.
@@ -342,7 +350,7 @@ impl Operations {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = snapshot.config(&id)?;
         check_no_rollout(&config)?;
-        let mut receivers = self.describe_listeners(&config).await;
+        let mut receivers = self.describe_listeners(caller, &config).await;
         let audience = requested_audience(&request, &receivers)?;
         receivers.retain(|listener| is_selected(&audience, listener));
         if request.content.is_empty() {
@@ -363,6 +371,11 @@ impl Operations {
                 &text_of(config.version()),
                 &version.content.display(),
             )?);
+            validation_warnings.extend(
+                PlannedWrite::new(&config, Some(version.clone()))
+                    .compare_keys()
+                    .warnings,
+            );
         }
 
         let replaced = config.canary_like(&audience).map(|release| &release.audience);
@@ -404,7 +417,7 @@ impl Operations {
         let config = snapshot.config(&id)?;
         require_release(&config)?;
         let plan = plan_writes(snapshot, caller, &endings(&config))?;
-        let mut receivers = self.describe_listeners(&config).await;
+        let mut receivers = self.describe_listeners(caller, &config).await;
         receivers.retain(|listener| listener.canary);
         let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
         Ok(CanaryResult {

@@ -179,7 +179,7 @@ impl Operations {
         let ids = Vec::from_iter(readable.iter().map(|(_, config)| config.id.clone()));
         let (listeners, _) = self.catalog.ask_for_listeners_of(&ids).await;
         for ((position, config), listeners) in readable.iter().zip(listeners) {
-            activity[*position].listeners = ListenerCounts::of(&describe_each(config, listeners));
+            activity[*position].listeners = ListenerCounts::of(&describe_each(config, listeners, false));
         }
         activity
     }

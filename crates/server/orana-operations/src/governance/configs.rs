@@ -193,7 +193,7 @@ impl Operations {
             revision: config.changed.0,
             warnings: validation_warnings.iter().map(Message::to_string).collect(),
             validation_warnings,
-            listeners: self.describe_listeners(&config).await,
+            listeners: self.describe_listeners(caller, &config).await,
             rollout,
             canary,
             canary_addresses: addresses.filter(|addresses| !addresses.is_empty()),

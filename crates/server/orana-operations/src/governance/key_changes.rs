@@ -25,8 +25,8 @@ enum ValueType {
     Empty,
     /// Such as `${POOL_SIZE}`, which can stand for anything.
     Placeholder,
-    /// Its items have no stable names, so they are not compared.
-    List,
+    /// With its length. Items have no names, so their types are compared by position, and only while the length is the same.
+    List(usize),
     Mapping,
 }
 
@@ -40,11 +40,17 @@ pub(super) struct KeyChanges {
     pub(super) added: Vec<String>,
 }
 
-/// A YAML mapping that has not ended yet.
-struct OpenMapping {
-    path: String,
-    /// `None` while the next event is a key.
-    key: Option<String>,
+/// A YAML collection that has not ended yet.
+enum OpenCollection {
+    /// `key` is `None` while the next event is a key.
+    Mapping {
+        path: String,
+        key: Option<String>,
+    },
+    List {
+        path: String,
+        length: usize,
+    },
 }
 
 impl ValueType {
@@ -69,7 +75,7 @@ impl ValueType {
             ValueType::Boolean => "boolean",
             ValueType::Text | ValueType::Placeholder => "text",
             ValueType::Empty => "empty",
-            ValueType::List => "list",
+            ValueType::List(_) => "list",
             ValueType::Mapping => "mapping",
         }
     }
@@ -78,9 +84,10 @@ impl ValueType {
     fn accepts(self, next: ValueType) -> bool {
         match (self, next) {
             (ValueType::Empty | ValueType::Placeholder, _) | (_, ValueType::Placeholder) => true,
-            (ValueType::Text, _) => !matches!(next, ValueType::List | ValueType::Mapping),
+            (ValueType::Text, _) => !matches!(next, ValueType::List(_) | ValueType::Mapping),
             // The keys that it had are reported as removed or moved.
             (ValueType::Mapping, ValueType::Empty) => true,
+            (ValueType::List(_), ValueType::List(_)) => true,
             _ => self == next,
         }
     }
@@ -94,46 +101,55 @@ fn join(path: &str, key: &str) -> String {
     }
 }
 
-/// Later documents override earlier ones.
+/// Spring profiles repeat keys in later documents. Each repetition is a key of its own, because any profile may be active.
 fn flatten_yaml(text: &str) -> Option<Keys> {
     let mut keys = Keys::new();
-    let mut open: Vec<OpenMapping> = Vec::new();
-    let mut list_depth = 0;
+    let mut open = Vec::new();
+    let mut document = 0;
     for event in Parser::new_from_str(text) {
         let (event, _) = event.ok()?;
         let value = match &event {
-            Event::SequenceStart(..) | Event::MappingStart(..) if list_depth > 0 => {
-                list_depth += 1;
+            Event::DocumentStart(..) => {
+                document += 1;
                 continue;
             }
-            Event::SequenceEnd | Event::MappingEnd if list_depth > 0 => {
-                list_depth -= 1;
-                continue;
-            }
-            _ if list_depth > 0 => continue,
-            Event::MappingEnd => {
-                open.pop();
+            Event::SequenceEnd | Event::MappingEnd => {
+                if let Some(OpenCollection::List { path, length }) = open.pop() {
+                    insert(&mut keys, &path, ValueType::List(length))?;
+                }
                 continue;
             }
             Event::Scalar(scalar, ..) => ValueType::of_scalar(scalar),
             Event::Alias(_) => ValueType::Placeholder,
-            Event::SequenceStart(..) => ValueType::List,
+            Event::SequenceStart(..) => ValueType::List(0),
             Event::MappingStart(..) => ValueType::Mapping,
             _ => continue,
         };
-        let mut path = String::new();
-        if let Some(mapping) = open.last_mut() {
-            let Some(key) = mapping.key.take() else {
-                let Event::Scalar(key, ..) = event else { return None };
-                mapping.key = Some(key.into_owned());
-                continue;
-            };
-            path = join(&mapping.path, &key);
+        let mut path = match open.last_mut() {
+            None if matches!(value, ValueType::List(_)) => return None,
+            None => String::new(),
+            Some(OpenCollection::List { path, length }) => {
+                *length += 1;
+                format!("{path}[{}]", *length - 1)
+            }
+            Some(OpenCollection::Mapping { path, key }) => {
+                let Some(name) = key.take() else {
+                    let Event::Scalar(name, ..) = event else { return None };
+                    *key = Some(name.into_owned());
+                    continue;
+                };
+                join(path, &name)
+            }
+        };
+        if document > 1 && value != ValueType::Mapping && keys.contains_key(&path) {
+            path = format!("{path} (document {document})");
+        }
+        if !open.is_empty() {
             insert(&mut keys, &path, value)?;
         }
         match value {
-            ValueType::List => list_depth = 1,
-            ValueType::Mapping => open.push(OpenMapping { path, key: None }),
+            ValueType::List(_) => open.push(OpenCollection::List { path, length: 0 }),
+            ValueType::Mapping => open.push(OpenCollection::Mapping { path, key: None }),
             _ => {}
         }
     }
@@ -149,14 +165,19 @@ fn insert(keys: &mut Keys, path: &str, value: ValueType) -> Option<()> {
 fn flatten_tree(keys: &mut Keys, path: &str, value: &serde_json::Value) -> Option<()> {
     use serde_json::Value;
 
-    for (key, value) in value.as_object().into_iter().flatten() {
-        let path = join(path, key);
+    let fields = value
+        .as_object()
+        .into_iter()
+        .flatten()
+        .map(|(key, value)| (join(path, key), value));
+    let items = value.as_array().into_iter().flatten().enumerate();
+    for (path, value) in fields.chain(items.map(|(index, item)| (format!("{path}[{index}]"), item))) {
         let value_type = match value {
             Value::Null => ValueType::Empty,
             Value::Bool(_) => ValueType::Boolean,
             Value::Number(_) => ValueType::Number,
             Value::String(text) => ValueType::of_scalar(text),
-            Value::Array(_) => ValueType::List,
+            Value::Array(items) => ValueType::List(items.len()),
             Value::Object(_) => ValueType::Mapping,
         };
         insert(keys, &path, value_type)?;
@@ -193,15 +214,24 @@ fn flatten(syntax: &str, text: &str) -> Option<Keys> {
         _ => return None,
     };
     let mut keys = Keys::new();
-    flatten_tree(&mut keys, "", &tree)?;
+    if tree.is_object() {
+        flatten_tree(&mut keys, "", &tree)?;
+    }
     Some(keys)
 }
 
-/// The keys with a value that `other` lacks.
+/// The lists that contain a key.
+fn lists_above<'k>(keys: &Keys, key: &'k str) -> impl Iterator<Item = &'k str> {
+    let prefixes = key.match_indices('[').map(|(end, _)| &key[..end]);
+    prefixes.filter(|prefix| matches!(keys.get(*prefix), Some(ValueType::List(_))))
+}
+
+/// The keys with a value that `other` lacks, except those in lists.
 fn only_in<'k>(keys: &'k Keys, other: &Keys) -> Vec<&'k str> {
     let own = keys
         .iter()
-        .filter(|(key, value)| **value != ValueType::Mapping && !other.contains_key(*key));
+        .filter(|(key, value)| **value != ValueType::Mapping && !other.contains_key(*key))
+        .filter(|(key, _)| lists_above(keys, key).next().is_none());
     own.map(|(key, _)| key.as_str()).collect()
 }
 
@@ -225,6 +255,9 @@ pub(super) fn compare_keys(syntax: &str, before: &str, after: &str) -> KeyChange
     };
     let retyped = before.iter().filter_map(|(key, old)| {
         let new = after.get(key).filter(|new| !old.accepts(**new))?;
+        if lists_above(&before, key).any(|list| before.get(list) != after.get(list)) {
+            return None;
+        }
         Some(message!(
             KeyTypeChanged,
             "`{key}` changes its type from {from} to {to}",
@@ -294,6 +327,30 @@ mod tests {
             ("properties", "pool.size=50", "pool.size : 5O", retyped),
             ("json", r#"{"pool":{"size":50}}"#, r#"{"pool":{"size":"5O"}}"#, retyped),
             ("toml", "[pool]\nsize=50", "[pool]\nsize='5O'", retyped),
+            (
+                "yaml",
+                "pool.size: 50\n---\npool.size: 9",
+                "pool.size: 5O\n---\npool.size: 9",
+                retyped,
+            ),
+            (
+                "yaml",
+                "a: 1\n---\na: 50",
+                "a: 1\n---\na: 5O",
+                "key-type-changed number a (document 2) text",
+            ),
+            (
+                "yaml",
+                "a:\n- x\n- b: 50",
+                "a:\n- y\n- b: 5O",
+                "key-type-changed number a[1].b text",
+            ),
+            (
+                "json",
+                r#"{"a":[{"b":50}]}"#,
+                r#"{"a":[{"b":"5O"}]}"#,
+                "key-type-changed number a[0].b text",
+            ),
             ("yaml", "a: true", "a: ture", "key-type-changed boolean a text"),
             ("yaml", "a: 5s", "a:", "key-type-changed number a empty"),
             ("yaml", "a: [1]", "a: 1", "key-type-changed list a number"),
@@ -320,6 +377,8 @@ mod tests {
             ("yaml", "a: x", "a: 1"),
             ("yaml", "a:\n  b: 1", "a.b: 1"),
             ("yaml", "a:\n- b: 1\n- c: [2]\nd: 1", "a:\n- b: x\nd: 2"),
+            ("yaml", "- a: 1\n- a: 2", "- a: 1"),
+            ("yaml", "a: [1, 2]\n---\na: [1, 2]", "a: [1]\n---\na: [x]"),
             ("yaml", "a: 1", "a: [1"),
             ("properties", "a=x,\\\n  y\n# b=1", "a=x"),
             ("text", "a: 1", "a: x"),

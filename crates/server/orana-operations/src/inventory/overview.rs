@@ -3,24 +3,17 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::overview::{GetOverview, OpenProblem, Overview};
+use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 
 use super::applications::summarize;
-use super::problems::keep_first_of_each;
 use super::trends::RegistrySample;
 use crate::audit::{self, AuditQuery};
 use crate::{OperationResult, Operations};
 
 const LATEST_CHANGES: usize = 6;
-const MAX_SHOWN_OF_A_KIND: usize = 12;
-
-fn first_of_each_kind(mut problems: Vec<OpenProblem>) -> Vec<OpenProblem> {
-    keep_first_of_each(&mut problems, MAX_SHOWN_OF_A_KIND, |problem| problem.kind);
-    problems
-}
 
 impl Operations {
     /// Shows totals, and the problems that need an operator.
@@ -63,8 +56,9 @@ impl Operations {
                     .map(|application| application.processes().len())
                     .sum(),
                 applications: applications.len(),
-                problems: first_of_each_kind(report.open),
-                muted: first_of_each_kind(report.muted),
+                problems: report.open,
+                omitted_problems: report.omitted,
+                muted: report.muted,
                 changes: changes
                     .iter()
                     .map(|entry| audit::describe_row(state, entry, &caller))

@@ -1,6 +1,6 @@
 //! Collects the problems that a caller may see. The console, the command line, metrics and webhooks all start here.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use orana_access::Caller;
@@ -18,7 +18,7 @@ use super::problems::{
     find_problems, is_of_application, join_losses, keep_first_of_each,
 };
 use super::service_health::ServiceHealth;
-use super::services_in;
+use super::{may_read_details, services_in};
 use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
 use crate::drains::DrainRecord;
@@ -61,6 +61,8 @@ pub(crate) struct ProblemReport {
     /// The same before services that crashed together are joined. These keep their IDs while other services recover.
     pub(crate) separate: Vec<OpenProblem>,
     pub(crate) muted: Vec<OpenProblem>,
+    /// The number of problems beyond [`MAX_PROBLEMS_OF_A_KIND`].
+    pub(super) omitted: usize,
     pub(super) snapshot: Snapshot,
     pub(super) services: Vec<Arc<ServiceHealth>>,
     /// `None` for a guest.
@@ -96,15 +98,15 @@ pub struct ServiceGauges {
 }
 
 impl ServiceGauges {
-    fn without_instances(id: &str) -> ServiceGauges {
-        let id = super::problems::parse_service_id(id);
+    fn without_instances(problem: &OpenProblem) -> ServiceGauges {
+        let id = super::problems::parse_service_id(&problem.subject);
         ServiceGauges {
             namespace: id.namespace.to_string(),
             group: id.group.to_string(),
             name: id.short_name().into_owned(),
             instances: 0,
             serving: 0,
-            consumers: 0,
+            consumers: problem.count.unwrap_or_default(),
             is_down: true,
         }
     }
@@ -117,6 +119,17 @@ fn recent_losses(now: Timestamp) -> EventQuery {
         limit: MAX_LOSSES,
         limit_of_a_namespace: Some(MAX_LOSSES_OF_A_NAMESPACE),
         ..EventQuery::default()
+    }
+}
+
+/// A cause names an instance, which an ACL can hide.
+fn hide_protected_causes(problems: &mut [OpenProblem], services: &[Arc<ServiceHealth>], caller: &Caller) {
+    let protected = services.iter().filter(|one| !may_read_details(&one.service, caller));
+    let ids = BTreeSet::from_iter(protected.map(|one| one.service.id.to_string()));
+    for problem in problems {
+        if problem.config.is_none() && ids.contains(&problem.subject) {
+            problem.cause = None;
+        }
     }
 }
 
@@ -170,7 +183,7 @@ impl Operations {
             ..recent_losses(now)
         };
         let (services, departures, losses, of_server, error_jumps) = tokio::join!(
-            self.shared_health(&book, services_in(&snapshot, namespace.as_deref())),
+            self.visible_health(caller, &book, services_in(&snapshot, namespace.as_deref())),
             self.search_events(caller, departures),
             self.search_events(caller, losses),
             self.server_problems(caller),
@@ -197,9 +210,13 @@ impl Operations {
             let drains = stored.drains.iter().filter(|drain| drain.concerns(namespace));
             let mut rules = find_rules(&book, &snapshot, namespace, |_| true);
             rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
-            keep_first_of_each(&mut rules, MAX_PROBLEMS_OF_A_KIND, |rule| rule.id.namespace.clone());
+            let omitted_rules =
+                keep_first_of_each(&mut rules, MAX_PROBLEMS_OF_A_KIND, |rule| rule.id.namespace.clone());
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
-            of_clients.retain(|problem| namespace.is_none_or(|name| problem.namespaces == [name]));
+            let is_in_namespace = |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == [name]);
+            of_clients.retain(is_in_namespace);
+            let mut awaited = Vec::from_iter(survey.iter().flat_map(|survey| survey.of_removed_services()));
+            awaited.retain(is_in_namespace);
             let rejections = AuditQuery {
                 from: Some(now - REJECTION_PERIOD),
                 limit: MAX_REJECTIONS,
@@ -209,6 +226,7 @@ impl Operations {
                 now,
                 of_server,
                 of_clients,
+                awaited,
                 error_jumps,
                 member_events,
                 canary_releases: open_canary_releases(state, &caller, namespace),
@@ -225,13 +243,16 @@ impl Operations {
             if caller.sees_everything() {
                 sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
             }
-            let all = complete_problems(find_problems(&sources), state, now);
+            let (mut found, omitted) = find_problems(&sources);
+            hide_protected_causes(&mut found, &services, &caller);
+            let all = complete_problems(found, state, now);
             let (muted, separate): (Vec<_>, Vec<_>) = all.into_iter().partition(|problem| problem.mute.is_some());
             let open = complete_problems(join_losses(separate.clone(), &sources), state, now);
             Ok(ProblemReport {
                 open,
                 separate,
                 muted,
+                omitted: omitted + omitted_rules,
                 snapshot: snapshot.clone(),
                 services,
                 survey,
@@ -279,7 +300,7 @@ impl Operations {
             use OpenProblemKind::{Blocked, NoProvider, NoneServing};
             let down = report.separate.iter();
             let down = down.filter(|problem| matches!(problem.kind, NoProvider | NoneServing | Blocked));
-            let mut down = BTreeSet::from_iter(down.map(|problem| problem.subject.as_str()));
+            let mut down = BTreeMap::from_iter(down.map(|problem| (problem.subject.as_str(), problem)));
             let mut services = Vec::new();
             for health in &report.services {
                 let id = &health.service.id;
@@ -290,11 +311,11 @@ impl Operations {
                     instances: health.service.provider_count(),
                     serving: health.serving,
                     consumers: health.consumers,
-                    is_down: down.remove(id.to_string().as_str()),
+                    is_down: down.remove(id.to_string().as_str()).is_some(),
                 });
             }
-            // These crashed, and have been removed since.
-            services.extend(down.into_iter().map(ServiceGauges::without_instances));
+            // These lost their instances, and have been removed since.
+            services.extend(down.into_values().map(ServiceGauges::without_instances));
             services.sort_by_key(|service| (!service.is_down, std::cmp::Reverse(service.consumers)));
             let omitted_services = services.len().saturating_sub(MAX_SERVICE_METRICS);
             services.truncate(MAX_SERVICE_METRICS);

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use orana_access::Caller;
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Snapshot, Subscriber};
@@ -306,6 +307,33 @@ impl Operations {
             Ok(computed)
         })
         .await
+    }
+
+    /// [`Operations::shared_health`] for a list. Whoever may write an interface can map it to any application, so providers
+    /// outside the caller's scopes are left out, and the state of their service is unknown.
+    pub(super) async fn visible_health(
+        self: &Arc<Self>,
+        caller: &Caller,
+        book: &Arc<RuleIndex>,
+        services: Vec<Arc<Service>>,
+    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+        let mut all = self.shared_health(book, services).await?;
+        for health in &mut all {
+            if !health.service.has_only_visible_providers(caller) {
+                let service = Arc::new(health.service.with_visible_providers(caller));
+                let ServiceHealth {
+                    subscribers,
+                    rule_keys,
+                    evaluation,
+                    ..
+                } = ServiceHealth::clone(health);
+                *health = Arc::new(ServiceHealth {
+                    state: ServiceState::Unknown,
+                    ..ServiceHealth::new(service, subscribers, rule_keys, evaluation)
+                });
+            }
+        }
+        Ok(all)
     }
 
     /// [`Operations::shared_health`] of one service.

@@ -10,15 +10,20 @@ use orana_state::{Area, Record};
 use serde::{Deserialize, Serialize};
 
 use super::format::MessageBudget;
+use crate::fair_share::take_turns;
 use crate::inventory::problems::summarize;
 use crate::shorten;
 
-/// Further problems are announced when others have ended.
+/// Further problems are announced when others have ended, or in place of those of a namespace that has more.
 const MAX_ANNOUNCED: usize = 500;
+/// The cluster itself may have this many more than any namespace.
+const CLUSTER_RESERVE: isize = 50;
 /// A problem must be seen, or be absent, in this many rounds in a row.
 const STEADY_ROUNDS: u64 = 2;
-/// A new leader first lets the clients reconnect, because their problems seem to be gone until then.
-const TAKEOVER_ROUNDS: u64 = 12;
+/// The problems of clients seem to be gone until they have reconnected after the restart of a member.
+const RECONNECT_ROUNDS: u64 = 12;
+/// Some warnings need a connection that is a minute old, and a rolling restart can move a client several times.
+const SETTLING_ROUNDS: u64 = 36;
 
 /// What a target has been told. Stored under its name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,8 +62,8 @@ pub(super) enum NotificationKind {
 #[derive(Clone, Default)]
 pub(super) struct ProblemHistory {
     round: u64,
-    /// By ID, the first and the last round in which it was open.
-    seen: BTreeMap<String, (u64, u64)>,
+    /// By ID, the first and the last round in which it was open, and its kind.
+    seen: BTreeMap<String, (u64, u64, OpenProblemKind)>,
     /// Those that have lasted and are not muted.
     steady: Vec<SteadyProblem>,
     muted: BTreeSet<String>,
@@ -120,15 +125,27 @@ impl SteadyProblem {
     }
 }
 
+/// For how many rounds a problem must be absent before it counts as resolved.
+fn rounds_to_recover(kind: OpenProblemKind) -> u64 {
+    match kind {
+        OpenProblemKind::StaleClient | OpenProblemKind::AddressConflict => SETTLING_ROUNDS,
+        OpenProblemKind::UnresolvedSubscription | OpenProblemKind::ConfigNotFound => RECONNECT_ROUNDS,
+        _ => STEADY_ROUNDS,
+    }
+}
+
 impl ProblemHistory {
     pub(super) fn add_round(&mut self, open: &[OpenProblem], muted: &[OpenProblem]) {
         self.round += 1;
         let round = self.round;
         self.muted = muted.iter().map(|problem| problem.id.clone()).collect();
-        self.seen.retain(|_, (_, last)| *last + TAKEOVER_ROUNDS > round);
+        self.seen.retain(|_, (_, last, _)| *last + SETTLING_ROUNDS > round);
         self.steady.clear();
         for problem in open.iter().filter(|one| one.kind.severity() != ProblemSeverity::Info) {
-            let (first, last) = self.seen.entry(problem.id.clone()).or_insert((round, round));
+            let (first, last, _) = self
+                .seen
+                .entry(problem.id.clone())
+                .or_insert((round, round, problem.kind));
             if *last + 1 < round {
                 *first = round;
             }
@@ -140,10 +157,12 @@ impl ProblemHistory {
     }
 
     /// A muted problem has not ended.
-    fn has_ended(&self, id: &str) -> bool {
+    fn has_ended(&self, id: &str, severity: ProblemSeverity) -> bool {
         let is_absent = match self.seen.get(id) {
-            Some((_, last)) => last + STEADY_ROUNDS <= self.round,
-            None => self.round >= TAKEOVER_ROUNDS,
+            Some((_, last, kind)) => last + rounds_to_recover(*kind) <= self.round,
+            // A new leader knows only the severity of what its predecessor has announced.
+            None if severity == ProblemSeverity::Warning => self.round >= SETTLING_ROUNDS,
+            None => self.round >= RECONNECT_ROUNDS,
         };
         is_absent && !self.muted.contains(id)
     }
@@ -158,6 +177,15 @@ impl WebhookProgress {
         }
     }
 
+    /// The ID of a problem of the namespace with the largest share, if forgetting it makes the shares more equal.
+    fn displaced_by(&self, problem: &Notification, shares: &BTreeMap<Vec<String>, isize>) -> Option<String> {
+        let own = shares.get(&problem.namespaces).copied().unwrap_or_default();
+        let larger = shares.iter().filter(|(_, share)| **share > own + 1);
+        let (largest, _) = larger.max_by_key(|(_, share)| **share)?;
+        let displaced = self.announced.values().find(|one| one.namespaces == *largest)?;
+        Some(displaced.id.clone())
+    }
+
     /// Returns the new problems and the recoveries, and counts them as told.
     pub(super) fn advance(
         &mut self,
@@ -166,19 +194,30 @@ impl WebhookProgress {
         budget: &mut MessageBudget,
     ) -> Vec<Notification> {
         let mut notifications = Vec::new();
-        for problem in history
+        let steady = history
             .steady
             .iter()
-            .filter_map(|problem| problem.for_target(namespaces))
-        {
-            let is_new = self.announced.len() < MAX_ANNOUNCED && !self.announced.contains_key(&problem.id);
-            if is_new && budget.admits(problem) {
+            .filter_map(|problem| problem.for_target(namespaces));
+        let new = Vec::from_iter(steady.filter(|problem| !self.announced.contains_key(&problem.id)));
+        let mut shares = BTreeMap::from([(Vec::new(), -CLUSTER_RESERVE)]);
+        for problem in self.announced.values() {
+            *shares.entry(problem.namespaces.clone()).or_default() += 1;
+        }
+        for problem in take_turns(new, |&problem| (&problem.namespaces, 1)) {
+            let is_full = self.announced.len() >= MAX_ANNOUNCED;
+            let displaced = is_full.then(|| self.displaced_by(problem, &shares)).flatten();
+            let has_room = !is_full || displaced.is_some();
+            if has_room && !self.announced.contains_key(&problem.id) && budget.admits(problem) {
+                if let Some(displaced) = displaced.and_then(|id| self.announced.remove(&id)) {
+                    *shares.entry(displaced.namespaces).or_default() -= 1;
+                }
+                *shares.entry(problem.namespaces.clone()).or_default() += 1;
                 self.announced.insert(problem.id.clone(), problem.clone());
                 notifications.push(problem.clone());
             }
         }
         self.announced.retain(|id, problem| {
-            let recovery = history.has_ended(id).then(|| Notification {
+            let recovery = history.has_ended(id, problem.severity).then(|| Notification {
                 kind: NotificationKind::Recovery,
                 ..problem.clone()
             });
@@ -201,10 +240,16 @@ mod tests {
     /// Each round has the IDs of its problems, which are also their namespaces. One in uppercase is muted. Returns
     /// `ROUND KIND ID` for each notification.
     fn notify(progress: &mut WebhookProgress, rounds: &[&str], namespaces: &[String]) -> Vec<String> {
+        let kind = |id| match id {
+            'n' => OpenProblemKind::ConfigNotFound,
+            's' => OpenProblemKind::StaleClient,
+            'x' => OpenProblemKind::AddressConflict,
+            _ => OpenProblemKind::NoProvider,
+        };
         let problem = |id: char| OpenProblem {
             id: id.to_ascii_lowercase().to_string(),
             namespaces: vec![id.to_string()],
-            ..OpenProblem::new(OpenProblemKind::NoProvider, "pay")
+            ..OpenProblem::new(kind(id), "pay")
         };
         let mut history = ProblemHistory::default();
         let mut told = Vec::new();
@@ -232,6 +277,44 @@ mod tests {
         ] {
             let told = notify(&mut WebhookProgress::starting_after(0), rounds, &[]);
             assert_eq!(told, expected, "{rounds:?}");
+        }
+    }
+
+    #[test]
+    fn a_client_that_reconnects_has_not_recovered() {
+        let rounds = [&["nsx"; 2][..], &[""; 36]].concat();
+        let told = notify(&mut WebhookProgress::starting_after(0), &rounds, &[]);
+        assert_eq!(told[3..], ["13 Recovery n", "37 Recovery s", "37 Recovery x"]);
+
+        let mut progress = WebhookProgress::starting_after(0);
+        notify(&mut progress, &["sx"; 2], &[]);
+        let by_next_leader = notify(&mut progress, &[""; 36], &[]);
+        assert_eq!(by_next_leader, ["35 Recovery s", "35 Recovery x"]);
+    }
+
+    #[test]
+    fn the_problems_of_one_team_leave_room_for_others() {
+        let problem = |id: &str, namespace: Option<String>| OpenProblem {
+            id: id.to_owned(),
+            namespaces: Vec::from_iter(namespace),
+            ..OpenProblem::new(OpenProblemKind::NoProvider, "pay")
+        };
+        for (flooded, victim) in [(1, Some("prod")), (100, Some("prod")), (600, None)] {
+            let mut progress = WebhookProgress::starting_after(0);
+            let mut history = ProblemHistory::default();
+            let mut tell = |open: &[OpenProblem]| {
+                let rounds = (0..20).flat_map(|_| {
+                    history.add_round(open, &[]);
+                    progress.advance(&history, &[], &mut MessageBudget::new(Default::default()))
+                });
+                Vec::from_iter(rounds.map(|one| one.id))
+            };
+            let flood = (0..600).map(|number| problem(&number.to_string(), Some(format!("dev{}", number % flooded))));
+            let mut open = Vec::from_iter(flood);
+            assert_eq!(tell(&open).len(), MAX_ANNOUNCED);
+            open.push(problem("outage", victim.map(str::to_owned)));
+            assert_eq!(tell(&open), ["outage"]);
+            assert_eq!(progress.announced.len(), MAX_ANNOUNCED);
         }
     }
 

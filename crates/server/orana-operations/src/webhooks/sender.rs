@@ -12,6 +12,8 @@ use orana_api::client::{ConnectionMode, HttpClient, HttpSettings};
 use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
 use orana_member::wall_time;
+use orana_state::audit::AuditEntry;
+use orana_state::drain::WHOLE_SITE;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State, Zxid};
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::MissedTickBehavior;
@@ -19,7 +21,7 @@ use tokio::time::MissedTickBehavior;
 use super::format::{MessageBudget, OutgoingMessage, build_request, check_response};
 use super::plan::{Notification, NotificationKind, ProblemHistory, WebhookProgress};
 use super::{DeliveryHistory, WebhookTarget, unknown_webhook};
-use crate::events::type_of_change;
+use crate::events::{EventLog, type_of_change};
 use crate::inventory::problems::short_hash;
 use crate::operations::record_change;
 use crate::{OperationError, OperationResult, Operations, audit, shorten};
@@ -54,9 +56,24 @@ fn retry_delay(failures: u32) -> Duration {
     (ROUND_INTERVAL * 2u32.pow(failures.saturating_sub(1).min(8))).min(MAX_RETRY_DELAY)
 }
 
+/// The namespaces that a change concerns, for a target that is limited to `wanted`. A drain often names none.
+fn concerned_namespaces(entry: &AuditEntry, event_log: &EventLog, wanted: &[String]) -> Vec<String> {
+    match entry.note.event.drain().filter(|drain| drain.namespace.is_none()) {
+        None => audit::namespaces_of(entry).into_iter().map(str::to_owned).collect(),
+        Some(drain) if drain.address == WHOLE_SITE => wanted.to_vec(),
+        Some(drain) => {
+            let drained = event_log.drained_namespaces(&drain.address, entry.zxid.0).into_iter();
+            drained
+                .filter(|name| wanted.is_empty() || wanted.contains(name))
+                .collect()
+        }
+    }
+}
+
 /// The changes after the revision in `progress`, which advances. They name what changed, but have no content and no reason.
 fn take_changes(
     state: &State,
+    event_log: &EventLog,
     progress: &mut WebhookProgress,
     namespaces: &[String],
     budget: &mut MessageBudget,
@@ -79,7 +96,7 @@ fn take_changes(
             kind: NotificationKind::Change,
             id: entry.zxid.0.to_string(),
             severity: ProblemSeverity::Info,
-            namespaces: audit::namespaces_of(&entry).into_iter().map(str::to_owned).collect(),
+            namespaces: concerned_namespaces(&entry, event_log, namespaces),
             summary: shorten(&format!("{} {subject}, by {author}", event.action())),
             at: Some(entry.at),
         };
@@ -95,7 +112,13 @@ fn take_changes(
     changes
 }
 
-fn plan_message(state: &State, name: &str, history: &ProblemHistory, scanned: i64) -> OperationResult<PlannedMessage> {
+fn plan_message(
+    state: &State,
+    event_log: &EventLog,
+    name: &str,
+    history: &ProblemHistory,
+    scanned: i64,
+) -> OperationResult<PlannedMessage> {
     let target = WebhookTarget::read(state, name)?;
     let stored = WebhookProgress::load(state, &[name])?.ok_or_else(|| unknown_webhook(name))?;
     let mut progress = stored.value.clone();
@@ -103,7 +126,13 @@ fn plan_message(state: &State, name: &str, history: &ProblemHistory, scanned: i6
     let mut budget = MessageBudget::new(target.format);
     let mut notifications = progress.advance(history, &target.namespaces, &mut budget);
     if target.changes {
-        notifications.extend(take_changes(state, &mut progress, &target.namespaces, &mut budget));
+        notifications.extend(take_changes(
+            state,
+            event_log,
+            &mut progress,
+            &target.namespaces,
+            &mut budget,
+        ));
     }
     // A retry keeps its ID, even on a new leader, unless it has more to report.
     let mut identity = vec![
@@ -235,7 +264,13 @@ impl Operations {
     ) -> OperationResult<i64> {
         let owned_name = name.to_owned();
         let plan = move |operations: &Operations| {
-            plan_message(&operations.member.clone_state(), &owned_name, &history, scanned)
+            plan_message(
+                &operations.member.clone_state(),
+                &operations.event_log,
+                &owned_name,
+                &history,
+                scanned,
+            )
         };
         let planned = self.blocking(plan).await?;
         if planned.message.notifications.is_empty() {

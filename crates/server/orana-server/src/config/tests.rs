@@ -279,6 +279,7 @@ fn contradictory_values_are_rejected() {
         rejection(&flag("min-session-timeout", "50s")),
         "`min-session-timeout` (50s) must not exceed `max-session-timeout` (40s)"
     );
+    assert!(rejection(&flag("min-remaining-percent", "101")).contains("must not exceed 100"));
     assert!(rejection(&flag("max-outstanding-bytes", "4096")).contains("could never be accepted"));
     let mut sources = flag("zookeeper", "off");
     sources

@@ -142,6 +142,7 @@ impl Area {
             | Area::CanaryReleases
             | Area::SiteCopies
             | Area::ReadinessGates
+            | Area::Departures
             | Area::RolloutPolicies
             | Area::SitePolicies => AreaGrowth::NamespaceData,
             Area::RemoteChecks
@@ -157,7 +158,6 @@ impl Area {
             | Area::SiteLeases
             | Area::SiteOutages
             | Area::SiteFollowers
-            | Area::Departures
             | Area::Backups => AreaGrowth::Global(GrowthKind::Session),
             // Operators need these to regain control of a full server.
             Area::Drains

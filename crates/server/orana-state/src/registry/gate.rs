@@ -19,6 +19,7 @@ use std::time::Duration;
 use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::RecordWrite;
 use crate::records::area::Area;
 use crate::records::record::Record;
 use crate::registry::setting::{InstanceKey, StoredSetting};
@@ -144,6 +145,19 @@ impl State {
         holds
     }
 
+    /// The writes that delete up to `limit` expired departures of each namespace. The state machine deletes them only
+    /// at the namespace's next departure, which may never come.
+    pub fn expired_departures(&self, now: Timestamp, limit: usize) -> Vec<RecordWrite> {
+        let mut removals = Vec::new();
+        for namespace in self.record_names(Area::Departures, &[]) {
+            let oldest = self.records(Area::Departures, &[namespace]).take(limit);
+            for record in oldest.take_while(|record| now - record.changed_at > RECONNECT_WINDOW) {
+                removals.push(Departure::delete(&[namespace, record.name]).expecting(record.changed));
+            }
+        }
+        removals
+    }
+
     fn holds_in(&self, directory: &ServiceDirectory) -> Vec<(InstanceKey, Hold)> {
         let hold_of = |stored: StoredSetting| {
             // A setting whose instance is gone keeps its hold only in case the client reconnects.
@@ -155,7 +169,7 @@ impl State {
 
     /// The most specific policy, with its key: that of the service, of the application that provides it, or of the
     /// namespace. A policy that cannot be read gates nothing.
-    fn gate_policy(&self, directory: &ServiceDirectory, application: &str) -> Option<([String; 2], GatePolicy)> {
+    pub fn gate_policy(&self, directory: &ServiceDirectory, application: &str) -> Option<([String; 2], GatePolicy)> {
         let namespace = NamespaceId::owner_of(&directory.namespace);
         let of_application = format!("/services/{application}");
         let keys = [

@@ -15,6 +15,7 @@ use crate::path;
 use crate::registry::drain;
 use crate::registry::instance::{Address, address_of_node, address_of_record};
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
+use crate::registry::status::Liveness;
 use crate::state::State;
 use crate::tree::acl::ClientIdentity;
 use crate::tree::change::{ChangeKind, TreeChange};
@@ -49,6 +50,14 @@ pub enum InstanceEvent {
     Hidden,
 }
 
+impl InstanceEvent {
+    /// Whether a registration has ended, or may be about to end.
+    fn is_departure(self) -> bool {
+        use InstanceEvent::{Changed, Drained, Registered, Renewed, Restored};
+        !matches!(self, Registered | Changed | Renewed | Drained | Restored)
+    }
+}
+
 /// Where a change comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ChangeOrigin {
@@ -79,6 +88,8 @@ pub struct InstanceChange<'a> {
     pub event: InstanceEvent,
     /// Where it comes from.
     pub origin: ChangeOrigin,
+    /// Whether one registration departs while another connection keeps the instance registered, as after a reconnect.
+    pub is_superseded: bool,
     /// The client that has sent the command.
     pub identities: &'a [ClientIdentity],
 }
@@ -173,25 +184,31 @@ impl State {
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
     ) {
-        let report =
-            |namespace: &str, directory: &str, address: Address<'_>, variant: ServiceVariant<'_>, event, origin| {
-                let change = InstanceChange {
-                    zxid: self.zxid,
-                    at: self.at,
-                    namespace,
-                    directory,
-                    address,
-                    variant,
-                    event,
-                    origin: if self.is_fork() {
-                        ChangeOrigin::Provisional
-                    } else {
-                        origin
-                    },
-                    identities: &command.identities,
-                };
-                observers.iter().for_each(|observer| observer.instance_changed(&change));
+        let report = |namespace: &str,
+                      directory: &str,
+                      address: Address<'_>,
+                      variant: ServiceVariant<'_>,
+                      event,
+                      origin,
+                      is_superseded| {
+            let change = InstanceChange {
+                zxid: self.zxid,
+                at: self.at,
+                namespace,
+                directory,
+                address,
+                variant,
+                event,
+                origin: if self.is_fork() {
+                    ChangeOrigin::Provisional
+                } else {
+                    origin
+                },
+                is_superseded,
+                identities: &command.identities,
             };
+            observers.iter().for_each(|observer| observer.instance_changed(&change));
+        };
         let revision = self.replicated_zxid();
         let report_path = |path: &str| {
             observers
@@ -228,6 +245,7 @@ impl State {
                         write.instance.variant(),
                         InstanceEvent::Changed,
                         ChangeOrigin::Log,
+                        false,
                     );
                 }
                 return;
@@ -237,18 +255,35 @@ impl State {
         for change in changes {
             match locate(change) {
                 Some((namespace, directory, address)) => {
+                    let event = event_of(command, change.kind);
                     report(
                         namespace,
                         directory,
                         address,
                         ServiceVariant::of_change(directory, change),
-                        event_of(command, change.kind),
+                        event,
                         origin_of(change),
+                        event.is_departure() && self.has_other_connection(namespace, directory, change),
                     );
                 }
                 None => report_path(&change.path),
             }
         }
+    }
+
+    /// Whether the changed registration belongs to a connection, and another live one has registered the same instance.
+    fn has_other_connection(&self, namespace: &str, directory: &str, change: &TreeChange) -> bool {
+        let Some(own) = registration_name(change).filter(|own| own.client.is_some()) else {
+            return false;
+        };
+        let Some(directory) = self.registration_directory(namespace, directory) else {
+            return false;
+        };
+        self.tree
+            .registrations_named(directory, &own.name)
+            .filter(|slot| self.liveness(*slot) == Liveness::Alive)
+            .filter_map(|slot| self.registration_ref(slot))
+            .any(|other| other.protocol == own.protocol && other.client.is_some() && other.client != own.client)
     }
 }
 
@@ -268,10 +303,14 @@ pub(crate) fn locate(change: &TreeChange) -> Option<(&str, &str, Address<'_>)> {
     Some((namespace, directory, address_of_record(change.data())?))
 }
 
-fn origin_of(change: &TreeChange) -> ChangeOrigin {
+/// `None` for the node of a ZooKeeper client.
+fn registration_name(change: &TreeChange) -> Option<RegistrationName<'_>> {
     let node = path::split(&change.path).filter(|(parent, _)| !parent.starts_with('/'));
-    let name = node.and_then(|(_, name)| RegistrationName::parse(name.into()));
-    if name.is_some_and(|name| name.protocol == ClientProtocol::Site) {
+    node.and_then(|(_, name)| RegistrationName::parse(name.into()))
+}
+
+fn origin_of(change: &TreeChange) -> ChangeOrigin {
+    if registration_name(change).is_some_and(|name| name.protocol == ClientProtocol::Site) {
         ChangeOrigin::OtherSite
     } else {
         ChangeOrigin::Log

@@ -111,6 +111,7 @@ impl ApiClient {
         let list = header.and_then(|list| list.to_str().ok());
         let members = list.map(|list| HttpMemberList {
             members: list.split_terminator(',').map(str::to_owned).collect(),
+            cluster: None,
         });
         let count = response.headers().get(INSTANCES_HEADER);
         Ok(LeaseRenewal {

@@ -83,6 +83,11 @@ impl NacosGrpcClient {
 
     /// Sends a request with the default timeout, which includes the wait for its turn.
     pub(crate) async fn call<R: NacosRequest>(&self, request: &R) -> Result<R::Response, NacosRequestError> {
+        Ok(decode_response(&self.call_undecoded(request).await?)?)
+    }
+
+    /// As [`NacosGrpcClient::call`], for a caller that needs the headers of the response.
+    pub(crate) async fn call_undecoded<R: NacosRequest>(&self, request: &R) -> Result<Payload, NacosRequestError> {
         let calling = async {
             // The semaphore is never closed.
             let _permit = self.permits.acquire().await;
@@ -100,10 +105,10 @@ impl NacosGrpcClient {
         limit: Duration,
     ) -> Result<R::Response, NacosRequestError> {
         let outcome = timeout(limit, self.send(request)).await;
-        outcome.unwrap_or(Err(NacosRequestError::TimedOut))
+        Ok(decode_response(&outcome.unwrap_or(Err(NacosRequestError::TimedOut))?)?)
     }
 
-    async fn send<R: NacosRequest>(&self, message: &R) -> Result<R::Response, NacosRequestError> {
+    async fn send<R: NacosRequest>(&self, message: &R) -> Result<Payload, NacosRequestError> {
         let payload = encode_request(message, self.token.headers())
             .map_err(|what| NacosRequestError::Fault(ResponseError::Malformed(what)))?;
         // tonic's own limit would reset the call, which looks like the loss of the connection.
@@ -112,8 +117,7 @@ impl NacosGrpcClient {
             let reason = format!("the request has {size} bytes, the limit is {MAX_MESSAGE_BYTES}");
             return Err(NacosRequestError::Fault(ResponseError::Malformed(reason)));
         }
-        let response = Box::pin(self.exchange(payload)).await?;
-        Ok(decode_response(&response)?)
+        Box::pin(self.exchange(payload)).await
     }
 
     async fn exchange(&self, request: Payload) -> Result<Payload, NacosRequestError> {

@@ -9,20 +9,24 @@ use futures_util::future::join_all;
 use http::Method;
 use orana_api::client::Deregistration;
 use orana_api::instances::HttpMemberList;
+use orana_core::Backoff;
+use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
-use tokio::time::{Instant, interval, sleep, timeout};
+use tokio::time::{Instant, interval, interval_at, sleep, timeout};
 
 use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_rejected};
+use super::data_history::DataHistory;
 use super::event_stream::EventStream;
 use super::lease_inventory::LeaseInventory;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
 use super::unconfirmed::{LeaseChange, UnconfirmedChanges};
 use crate::backend::reconnect_loop::{
-    CloseSignal, SessionError, SessionProtocol, SessionPublisher, connect_first, with_jitter,
+    CloseSignal, REJECTED_RETRY_DELAY, SessionError, SessionProtocol, SessionPublisher, connect_first, with_jitter,
 };
 use crate::backend::server_address::ServerAddress;
+use crate::config_center::CONFIRM_INTERVAL;
 use crate::error::RegistryErrorKind;
 
 /// How often closed subscribers are removed, and failed repetitions are tried again.
@@ -42,6 +46,7 @@ pub(super) struct OranaProtocol {
     servers: Vec<ServerAddress>,
     /// The index of the server to try first.
     next_server: usize,
+    pub(super) history: Arc<Mutex<DataHistory>>,
 }
 
 /// The current connection of a session.
@@ -218,6 +223,7 @@ impl OranaProtocol {
             settings,
             epoch: 0,
             next_server: 0,
+            history: Arc::default(),
         }
     }
 
@@ -258,10 +264,20 @@ impl OranaProtocol {
             tracing::info!(registry = %client.connection.server, reason = failure.reason, "connection lost; the session continues");
             publisher.set_disconnected(failure.reason);
             client.number += 1;
+            let mut after_rejection = Backoff::new(RESUME_DELAY, REJECTED_RETRY_DELAY);
             client.connection = loop {
                 sleep(with_jitter(RESUME_DELAY)).await;
-                if let Ok(connection) = self.connect().await {
-                    break connection;
+                match self.connect().await {
+                    Ok(connection) => break connection,
+                    Err(SessionError::Rejected(reason)) => {
+                        tracing::error!(
+                            registry = &*self.settings.address,
+                            reason,
+                            "the server rejects the client"
+                        );
+                        sleep(with_jitter(after_rejection.next_delay())).await;
+                    }
+                    Err(SessionError::Unreachable(_)) => {}
                 }
             };
         }
@@ -333,6 +349,7 @@ impl SessionProtocol for OranaProtocol {
         let (index, (members, connection)) = connect_first(servers, open).await?;
         self.next_server = index + 1;
         self.set_members(&members);
+        self.history.lock().record_connection(members.cluster, Instant::now());
         Ok(connection)
     }
 
@@ -384,29 +401,32 @@ async fn serve_events(
     on_connected: impl FnOnce(),
 ) -> Result<Infallible, RequestFailure> {
     let lost = |reason| RequestFailure::new(RegistryErrorKind::Unreachable, reason);
+    subscriptions.reread_provisional();
     let mut events = client.subscribe(subscriptions).await?;
     on_connected();
     let mut maintenance = interval(MAINTENANCE_INTERVAL);
+    let mut confirmation = interval_at(Instant::now() + CONFIRM_INTERVAL, CONFIRM_INTERVAL);
     loop {
         let mut has_new_lease = false;
         tokio::select! {
-                   event = events.next() => {
-                       let applied = subscriptions.apply(&event.map_err(lost)?);
-                       applied.map_err(|error| lost(format!("unexpected event: {error}")))?;
-                   }
-                   Some(request) = requests.recv() => {
-                       subscriptions.add(request);
-                       // Each new stream costs a request, so subscribers that come together share it.
-                       for request in std::iter::from_fn(|| requests.try_recv().ok()).take(MAX_BATCH) {
-                           subscriptions.add(request);
-                       }
-                   }
-                   () = client.lease.granted.notified() => has_new_lease = true,
-                   _ = maintenance.tick() => {
-        subscriptions.remove_closed();
-        subscriptions.review_rejections();
+            event = events.next() => {
+                let applied = subscriptions.apply(&event.map_err(lost)?);
+                applied.map_err(|error| lost(format!("unexpected event: {error}")))?;
+            }
+            Some(request) = requests.recv() => {
+                subscriptions.add(request);
+                // Each new stream costs a request, so subscribers that come together share it.
+                for request in std::iter::from_fn(|| requests.try_recv().ok()).take(MAX_BATCH) {
+                    subscriptions.add(request);
+                }
+            }
+            () = client.lease.granted.notified() => has_new_lease = true,
+            _ = maintenance.tick() => {
+                subscriptions.remove_closed();
+                subscriptions.review_rejections();
+            }
+            _ = confirmation.tick() => subscriptions.reread_provisional(),
         }
-               }
         subscriptions.notify();
         if has_new_lease || subscriptions.needs_new_stream() {
             events = client.subscribe(subscriptions).await?;

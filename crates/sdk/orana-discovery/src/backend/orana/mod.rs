@@ -12,6 +12,7 @@
 
 mod connection;
 mod connection_loop;
+mod data_history;
 mod event_stream;
 mod lease_inventory;
 mod session;
@@ -20,6 +21,7 @@ mod subscriptions;
 mod unconfirmed;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_api::instances::InstanceRequest;
 use orana_core::registry::tree;
@@ -116,6 +118,10 @@ impl RegistryBackend for OranaBackend {
 
     fn lookup<'a>(&'a self, query: &'a ServiceQuery) -> BoxFuture<'a, Result<Vec<ServiceSnapshot>, RegistryError>> {
         Box::pin(self.session.look_up(query))
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

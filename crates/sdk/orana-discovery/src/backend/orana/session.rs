@@ -1,16 +1,20 @@
 //! The requests of a session, for the registry, the config center and application-level discovery.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use orana_api::client::{ClientError, Deregistration};
 use orana_api::instances::{InstanceRequest, StoredDocument};
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
+use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::connection::{RequestFailure, repeat_if_rejected};
 use super::connection_loop::{OranaClient, OranaProtocol};
+use super::data_history::DataHistory;
 use super::settings::OranaSettings;
 use super::subscriptions::{SubscribeRequest, TopicListener};
 use super::unconfirmed::LeaseChange;
@@ -28,6 +32,7 @@ const MAX_CONCURRENT_READS: usize = 64;
 pub(crate) struct OranaSession {
     pub(crate) settings: Arc<OranaSettings>,
     handle: SessionHandle<OranaClient, SubscribeRequest>,
+    history: Arc<Mutex<DataHistory>>,
 }
 
 impl OranaSession {
@@ -35,10 +40,15 @@ impl OranaSession {
     pub(crate) fn start(url: &ServiceUrl) -> Result<OranaSession, RegistryError> {
         let settings = Arc::new(OranaSettings::from_url(url)?);
         let protocol = OranaProtocol::new(Arc::clone(&settings));
+        let history = Arc::clone(&protocol.history);
         let (handle, connection_loop) =
             SessionHandle::new(Arc::clone(&settings.address), settings.request_timeout, protocol);
         tokio::spawn(connection_loop);
-        Ok(OranaSession { settings, handle })
+        Ok(OranaSession {
+            settings,
+            handle,
+            history,
+        })
     }
 
     /// Registers an instance. Unless it is persistent, the lease of the session owns it.
@@ -155,6 +165,10 @@ impl OranaSession {
         self.handle
             .send("cannot watch", |ready| SubscribeRequest::Topic(topic, listener, ready))
             .await
+    }
+
+    pub(crate) fn has_kept_data(&self, period: Duration) -> bool {
+        self.history.lock().has_kept_data(period, Instant::now())
     }
 
     pub(crate) fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

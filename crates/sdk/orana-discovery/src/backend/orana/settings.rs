@@ -47,7 +47,12 @@ impl OranaSettings {
     /// [`Invalid`](crate::RegistryErrorKind::Invalid) with the invalid part.
     pub(crate) fn from_url(url: &ServiceUrl) -> Result<OranaSettings, RegistryError> {
         let parameters = ParameterReader::new(url, super::DESCRIPTION, url.parameter("backup").unwrap_or_default())?;
-        let group = parameters.text("group").trim_matches('/');
+        let group = match parameters.text("group") {
+            // The name that Nacos clients and the console have for the default.
+            "DEFAULT_GROUP" => tree::DEFAULT_ROOT,
+            group => group,
+        };
+        let group = group.trim_matches('/');
         if !group.split('/').all(tree::is_node_name) {
             return Err(parameters.invalid(format!("invalid `group={group}`: expected the name of a node")));
         }
@@ -123,6 +128,7 @@ mod tests {
             settings.map(|settings| settings.root.to_string()).ok()
         };
         assert_eq!(root("orana://h").as_deref(), Some("/dubbo"));
+        assert_eq!(root("orana://h?group=DEFAULT_GROUP").as_deref(), Some("/dubbo"));
         assert_eq!(root("orana://h?group=/a/b").as_deref(), Some("/a/b"));
         assert_eq!(root("orana://h?group=/"), None);
         assert_eq!(root("orana://h?group=a/.."), None);

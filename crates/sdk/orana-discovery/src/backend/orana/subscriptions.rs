@@ -31,6 +31,11 @@ pub(crate) trait TopicListener: Send + Sync {
     /// Whether the subscriber has left.
     fn is_closed(&self) -> bool;
 
+    /// Whether no quorum has confirmed the latest event.
+    fn is_provisional(&self) -> bool {
+        false
+    }
+
     /// Why the subscriber cannot use the latest event.
     fn rejection(&self) -> Option<String> {
         None
@@ -132,6 +137,16 @@ impl SessionSubscriptions {
     /// A rejection is a part of the request for a stream, so the next member learns it too after a failover.
     pub(super) fn review_rejections(&mut self) {
         self.needs_new_stream |= self.rejections() != self.reported;
+    }
+
+    /// Asks again for the topics that no quorum has confirmed.
+    pub(super) fn reread_provisional(&mut self) {
+        for (topic, listeners) in &self.listeners {
+            if listeners.iter().any(|(listener, _)| listener.is_provisional()) {
+                self.topics.insert(topic.clone(), None);
+                self.needs_new_stream = true;
+            }
+        }
     }
 
     fn rejections(&self) -> BTreeMap<String, TopicPosition> {

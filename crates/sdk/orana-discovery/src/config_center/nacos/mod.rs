@@ -112,7 +112,7 @@ impl ConfigBackend for NacosConfigBackend {
                 .with_client("cannot read", async |client: NacosGrpcClient| {
                     let key = text_key::text_key(&self.settings.namespace, key);
                     match read_text(&client, &key).await {
-                        Ok((content, _)) => Ok(content),
+                        Ok(read) => Ok(read.content),
                         Err(failure) => Err(self.settings.request_error("cannot read", key_text(&key), &failure)),
                     }
                 }),
@@ -147,12 +147,12 @@ impl ConfigBackend for NacosConfigBackend {
             let key = text_key::text_key(&self.settings.namespace, key);
             let error =
                 |failure: NacosRequestError| self.settings.request_error("cannot publish", key_text(&key), &failure);
-            let (current, md5) = read_text(&client, &key).await.map_err(error)?;
-            if current.as_deref() != before {
+            let current = read_text(&client, &key).await.map_err(error)?;
+            if current.content.as_deref() != before {
                 return Ok(false);
             }
-            let version = match current {
-                Some(_) => md5,
+            let version = match current.content {
+                Some(_) => current.md5,
                 None => MISSING_VERSION.to_owned(),
             };
             let request = ConfigPublishRequest::new(key.clone(), text).replacing(&version);

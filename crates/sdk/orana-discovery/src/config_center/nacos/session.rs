@@ -5,15 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
+use orana_api::instances::PROVISIONAL_HEADER;
 use orana_core::BoxFuture;
-use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigQueryRequest, NacosConfigKey};
+use orana_wire::nacos::config::{
+    ConfigBatchListenRequest, ConfigListenContext, ConfigQueryRequest, ConfigQueryResponse, NacosConfigKey,
+};
 use orana_wire::nacos::setup::ConnectionPurpose;
-use orana_wire::nacos::{ResultStatus as Code, ServerPush};
+use orana_wire::nacos::{ResultStatus as Code, ServerPush, decode_response};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::text_key;
-use super::watch_list::{NacosConfigWatchList, RetryAction};
+use super::watch_list::{NacosConfigWatchList, QueriedText, RetryAction};
 use crate::backend::ReadySender;
 use crate::backend::nacos::connection::{NacosConnection, NacosSessionEnd};
 use crate::backend::nacos::connection_loop::NacosSessionHandler;
@@ -21,7 +24,7 @@ use crate::backend::nacos::error::NacosRequestError;
 use crate::backend::nacos::grpc_client::NacosGrpcClient;
 use crate::backend::nacos::settings::NacosSettings;
 use crate::backend::reconnect_loop::with_jitter;
-use crate::config_center::{ConfigContent, ConfigSender};
+use crate::config_center::{CONFIRM_INTERVAL, ConfigSender};
 
 /// How often closed subscribers are removed.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -66,7 +69,7 @@ enum ConfigTaskResult {
     ListenStopped(Result<(), NacosRequestError>),
     /// The keys that have changed according to the review.
     Reviewed(Result<Vec<NacosConfigKey>, NacosRequestError>),
-    Read(NacosConfigKey, Result<(ConfigContent, String), NacosRequestError>),
+    Read(NacosConfigKey, Result<QueriedText, NacosRequestError>),
     RetryDue(NacosConfigKey),
 }
 
@@ -101,6 +104,7 @@ impl NacosConfigSession {
     ) -> Result<std::convert::Infallible, NacosSessionEnd> {
         let mut timer = interval(MAINTENANCE_INTERVAL);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut confirmation = interval(CONFIRM_INTERVAL);
         loop {
             tokio::select! {
                 biased;
@@ -118,6 +122,7 @@ impl NacosConfigSession {
                 Some(result) = self.tasks.next() => self.task_finished(result)?,
                 () = sleep_until(self.next_review), if !self.request_in_flight => self.start_review(),
                 _ = timer.tick() => self.watch_list.remove_closed(),
+                _ = confirmation.tick() => self.watch_list.provisional_keys().iter().for_each(|key| self.request_read(key)),
             }
             self.send_next_listen();
         }
@@ -202,8 +207,8 @@ impl NacosConfigSession {
                     Err(failure) => failure.check_connection()?,
                 }
             }
-            ConfigTaskResult::Read(key, Ok((content, md5))) => {
-                if self.watch_list.text_read(&key, content, md5) {
+            ConfigTaskResult::Read(key, Ok(text)) => {
+                if self.watch_list.text_read(&key, text) {
                     self.spawn_read(key);
                 }
             }
@@ -247,16 +252,24 @@ async fn send_listen(
 pub(super) async fn read_text(
     client: &NacosGrpcClient,
     key: &NacosConfigKey,
-) -> Result<(ConfigContent, String), NacosRequestError> {
+) -> Result<QueriedText, NacosRequestError> {
     let request = ConfigQueryRequest::new(key.clone());
     let mut attempt = 0;
     loop {
-        match client.call(&request).await {
+        let payload = client.call_undecoded(&request).await?;
+        let metadata = payload.metadata.as_ref();
+        let is_provisional = metadata.is_some_and(|metadata| metadata.headers.contains_key(PROVISIONAL_HEADER));
+        let text = |content, md5| QueriedText {
+            content,
+            md5,
+            is_provisional,
+        };
+        match decode_response::<ConfigQueryResponse>(&payload).map_err(NacosRequestError::from) {
             Ok(response) => {
                 let content = (!response.content.is_empty()).then(|| response.content.into());
-                return Ok((content, response.md5));
+                return Ok(text(content, response.md5));
             }
-            Err(failure) if failure.code() == Some(Code::NOT_FOUND) => return Ok((None, String::new())),
+            Err(failure) if failure.code() == Some(Code::NOT_FOUND) => return Ok(text(None, String::new())),
             // The text is being changed.
             Err(failure) if failure.code() == Some(400) && attempt < CONFLICT_RETRIES.0 => {
                 attempt += 1;

@@ -24,10 +24,19 @@ pub(super) struct NacosConfigWatchList {
     pending_listens: VecDeque<(bool, NacosConfigKey)>,
 }
 
+/// The response to a read.
+#[derive(Default, PartialEq)]
+pub(super) struct QueriedText {
+    pub(super) content: ConfigContent,
+    pub(super) md5: String,
+    /// Whether it comes from an Orana member without quorum.
+    pub(super) is_provisional: bool,
+}
+
 struct WatchedText {
     subscribers: Vec<TextSubscriber>,
     /// The text and its MD5 checksum, after the first read.
-    known: Option<(ConfigContent, String)>,
+    known: Option<QueriedText>,
     /// Whether a request to listen to the key is pending.
     listen_pending: bool,
     reading: bool,
@@ -60,8 +69,8 @@ impl NacosConfigWatchList {
         };
         match self.keys.get_mut(&key) {
             Some(watched) => {
-                if let Some((content, _)) = &watched.known {
-                    subscriber.send(Ok(content.clone()));
+                if let Some(text) = &watched.known {
+                    subscriber.send(text);
                 }
                 watched.subscribers.push(subscriber);
             }
@@ -108,6 +117,13 @@ impl NacosConfigWatchList {
         self.keys.keys().map(|key| self.listen_entry(key.clone())).collect()
     }
 
+    /// The keys whose text no quorum has confirmed.
+    pub(super) fn provisional_keys(&self) -> Vec<NacosConfigKey> {
+        let is_provisional = |watched: &WatchedText| watched.known.as_ref().is_some_and(|text| text.is_provisional);
+        let provisional = self.keys.iter().filter(|(_, watched)| is_provisional(watched));
+        provisional.map(|(key, _)| key.clone()).collect()
+    }
+
     /// The server reports a change: listen again, then read. Reports before the next listen request are
     /// combined with it.
     pub(super) fn text_changed(&mut self, key: &NacosConfigKey) {
@@ -133,17 +149,17 @@ impl NacosConfigWatchList {
     }
 
     /// Applies a text. Returns whether to read again at once.
-    pub(super) fn text_read(&mut self, key: &NacosConfigKey, content: ConfigContent, md5: String) -> bool {
+    pub(super) fn text_read(&mut self, key: &NacosConfigKey, text: QueriedText) -> bool {
         let Some(watched) = self.keys.get_mut(key) else {
             return false;
         };
-        let is_news = watched.known.as_ref().is_none_or(|(known, _)| *known != content);
+        let is_news = watched.known.as_ref() != Some(&text);
         for subscriber in &mut watched.subscribers {
             if is_news || subscriber.ready.is_some() {
-                subscriber.send(Ok(content.clone()));
+                subscriber.send(&text);
             }
         }
-        watched.known = Some((content, md5));
+        watched.known = Some(text);
         watched.reading = std::mem::take(&mut watched.read_again);
         watched.reading
     }
@@ -181,7 +197,7 @@ impl NacosConfigWatchList {
 
     fn listen_entry(&self, key: NacosConfigKey) -> ConfigListenContext {
         let known = self.keys.get(&key).and_then(|watched| watched.known.as_ref());
-        let md5 = known.map(|(_, md5)| md5.clone()).unwrap_or_default();
+        let md5 = known.map(|text| text.md5.clone()).unwrap_or_default();
         ConfigListenContext { key, md5 }
     }
 
@@ -198,8 +214,8 @@ impl NacosConfigWatchList {
 }
 
 impl TextSubscriber {
-    fn send(&mut self, update: Result<ConfigContent, RegistryError>) {
-        self.sender.send(update);
+    fn send(&mut self, text: &QueriedText) {
+        self.sender.send_marked(Ok(text.content.clone()), text.is_provisional);
         if let Some(ready) = self.ready.take() {
             // The caller may have stopped waiting.
             let _ = ready.send(Ok(()));
@@ -219,6 +235,14 @@ mod tests {
             data_id: id.into(),
             group: "dubbo".into(),
             tenant: String::new(),
+        }
+    }
+
+    fn text(content: &str, md5: &str) -> QueriedText {
+        QueriedText {
+            content: Some(content.into()),
+            md5: md5.into(),
+            is_provisional: false,
         }
     }
 
@@ -257,16 +281,16 @@ mod tests {
             "one read is running"
         );
         assert!(
-            watch_list.text_read(&key("a"), Some("one".into()), "1".into()),
+            watch_list.text_read(&key("a"), text("one", "1")),
             "and one more must follow"
         );
         assert!(matches!(ready.try_recv(), Ok(Ok(()))));
-        assert!(!watch_list.text_read(&key("a"), Some("two".into()), "2".into()));
+        assert!(!watch_list.text_read(&key("a"), text("two", "2")));
         assert_eq!(update(&mut first), Some(Some("two".into())));
         assert_eq!(update(&mut other), Some(Some("two".into())));
         // An equal text causes no update. A later subscriber receives the known text at once.
         assert!(watch_list.begin_read(&key("a")));
-        watch_list.text_read(&key("a"), Some("two".into()), "2".into());
+        watch_list.text_read(&key("a"), text("two", "2"));
         assert_eq!(update(&mut first), None);
         let (mut late, mut ready) = subscribe(&mut watch_list, "a");
         assert!(matches!(ready.try_recv(), Ok(Ok(()))));
@@ -316,7 +340,7 @@ mod tests {
         let mut watch_list = NacosConfigWatchList::default();
         let (mut first, _) = subscribe(&mut watch_list, "a");
         watch_list.begin_read(&key("a"));
-        watch_list.text_read(&key("a"), None, String::new());
+        watch_list.text_read(&key("a"), QueriedText::default());
         assert_eq!(update(&mut first), Some(None));
         let failed = RegistryError::new(RegistryErrorKind::Failed, "h", "no");
         watch_list.begin_read(&key("a"));

@@ -26,6 +26,7 @@ fn change(slot: RuleDocumentKind, text: Option<&str>) -> RuleChange {
             text: text.map(Into::into),
             freshness: Freshness::Fresh,
             problem: None,
+            is_provisional: false,
         },
     }
 }

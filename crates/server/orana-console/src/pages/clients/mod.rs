@@ -1,5 +1,9 @@
 //! The clients of all members, and the page of one application process.
 
+mod recent_events;
+
+use std::collections::BTreeSet;
+
 use askama::Template;
 use orana_api::Protocol;
 use orana_api::clients::{
@@ -7,8 +11,9 @@ use orana_api::clients::{
 };
 use orana_api::configs::ConfigName;
 use orana_api::diagnosis::NearMatch;
-use orana_core::Address;
+use orana_core::{Address, Timestamp};
 
+use self::recent_events::RecentEvent;
 use super::{changes, overview};
 use crate::html::Html;
 use crate::link::Link;
@@ -22,6 +27,16 @@ const PROTOCOLS: [Protocol; 5] = [
     Protocol::Eureka,
     Protocol::Dubbo,
     Protocol::Http,
+];
+/// The order of the tables on the page of a process.
+const TABLES: [UseKind; 7] = [
+    UseKind::Listens,
+    UseKind::Subscribes,
+    UseKind::SubscribesToAll,
+    UseKind::Calls,
+    UseKind::Registers,
+    UseKind::Owns,
+    UseKind::Watches,
 ];
 const USES_PER_PAGE: u32 = 200;
 
@@ -39,6 +54,15 @@ struct ClientTemplate<'a> {
     request: &'a PageRequest,
     details: &'a ClientDetails,
     problems: Html,
+    events: Vec<RecentEvent>,
+}
+
+/// The uses of one kind.
+struct UseTable<'a> {
+    kind: UseKind,
+    rows: Vec<&'a ClientUse>,
+    /// Missing configs without a similar name. Spring and Dubbo ask for many.
+    optional: Vec<&'a ClientUse>,
 }
 
 /// One choice of the filter.
@@ -86,7 +110,8 @@ async fn show(request: &PageRequest, id: &str) -> PageResult {
     let template = ClientTemplate {
         request,
         details: &details,
-        problems: overview::problems_card(request, details.problems.iter()),
+        problems: overview::client_problems_card(request, &details.problems),
+        events: recent_events::load(request, &details).await,
     };
     Page::new(template.title(), &template).show()
 }
@@ -185,6 +210,26 @@ fn names(names: &[String]) -> String {
     }
 }
 
+pub(super) fn near_match_page(near_match: &NearMatch) -> Link {
+    match &near_match.service {
+        Some(service) => Link::service(service),
+        None => Link::config(&ConfigName {
+            namespace: near_match.namespace.clone(),
+            group: near_match.group.clone(),
+            data_id: near_match.name.clone(),
+        }),
+    }
+}
+
+/// The version or the list that the client holds, if that is known. A client that is behind lacks the present instances.
+fn held(request: &PageRequest, row: &ClientUse) -> Option<Html> {
+    let version = row
+        .version
+        .map(|version| request.say("clients-version").count(version).html());
+    let instances = row.instances.filter(|_| row.state != Some(UseState::Behind));
+    version.or_else(|| Some(request.say("clients-instances").count(instances?).html()))
+}
+
 impl ClientTemplate<'_> {
     fn title(&self) -> Html {
         let Some(application) = &self.details.application else {
@@ -221,15 +266,60 @@ impl ClientTemplate<'_> {
     }
 
     fn near_match_link(&self, near_match: &NearMatch) -> Html {
-        let target = match &near_match.service {
-            Some(service) => Link::service(service),
-            None => Link::config(&ConfigName {
-                namespace: near_match.namespace.clone(),
-                group: near_match.group.clone(),
-                data_id: near_match.name.clone(),
-            }),
+        ui::link(near_match_page(near_match), near_match.name.trim_end_matches(':'))
+    }
+
+    fn clients(&self) -> impl Iterator<Item = &Client> {
+        self.details.connections.iter().map(|one| &one.client)
+    }
+
+    /// The different values that its connections have.
+    fn distinct(&self, value: impl Fn(&Client) -> Option<String>) -> String {
+        names(&Vec::from_iter(BTreeSet::from_iter(self.clients().filter_map(value))))
+    }
+
+    fn peer_hosts(&self) -> String {
+        self.distinct(|client| Some(client.host.clone()))
+    }
+
+    fn sdks(&self) -> String {
+        self.distinct(|client| client.sdk.clone())
+    }
+
+    fn namespaces(&self) -> BTreeSet<&String> {
+        self.clients().flat_map(|client| &client.namespaces).collect()
+    }
+
+    fn first_seen(&self) -> Option<Timestamp> {
+        self.clients().filter_map(|client| client.since).min()
+    }
+
+    fn tables(&self) -> Vec<UseTable<'_>> {
+        let is_optional = |row: &&ClientUse| {
+            row.kind == UseKind::Listens && row.state == Some(UseState::Missing) && row.near_match.is_none()
         };
-        ui::link(target, near_match.name.trim_end_matches(':'))
+        let tables = TABLES.into_iter().map(|kind| {
+            let of_kind = self.details.uses.iter().filter(|row| row.kind == kind);
+            let (optional, rows) = of_kind.partition(is_optional);
+            UseTable { kind, rows, optional }
+        });
+        tables
+            .filter(|table| table.rows.len() + table.optional.len() > 0)
+            .collect()
+    }
+
+    /// The headings of the columns with the name, with what the client holds, and with the time.
+    fn headings(&self, table: &UseTable<'_>) -> [Html; 3] {
+        let ids = match table.kind {
+            UseKind::Listens => ["configs-data-id", "clients-version-held", "clients-delivered"],
+            UseKind::Subscribes | UseKind::SubscribesToAll => {
+                ["services-service", "clients-last-list", "clients-delivered"]
+            }
+            UseKind::Calls => ["services-service", "services-instances", "clients-since"],
+            UseKind::Registers => ["services-service", "clients-address", "clients-since"],
+            UseKind::Owns | UseKind::Watches => ["name", "clients-version-held", "clients-since"],
+        };
+        ids.map(|id| self.request.say(id).html())
     }
 
     /// The name, as a link if it has a page.
@@ -264,11 +354,12 @@ impl ClientTemplate<'_> {
             UseState::Current if row.instances == Some(0) => Level::Warn,
             UseState::Serving | UseState::Current => Level::Ok,
             UseState::Behind | UseState::Rejected | UseState::NotServing => Level::Warn,
+            UseState::Missing if row.near_match.is_some() => Level::Warn,
             // Dubbo listens to many rules that nobody has written.
             UseState::Missing => Level::Idle,
         };
         match (state, row.instances) {
-            (UseState::Current, Some(count)) => ui::state(level, self.request.say("clients-instances").count(count)),
+            (UseState::Current, Some(0)) => ui::state(level, self.request.say("clients-no-instances")),
             _ => ui::state(level, self.request.label("clients-state", state)),
         }
     }

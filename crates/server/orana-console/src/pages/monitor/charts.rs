@@ -51,10 +51,9 @@ enum Measure {
 impl Measure {
     const ALL: [Measure; 3] = [Measure::Calls, Measure::Errors, Measure::Time];
 
-    /// Reports of the last minutes are still missing, so their number of calls would look like a drop. It is shown
-    /// only while there is nothing else.
+    /// Reports of the last minutes are still missing, so their number of calls would look like a drop.
     fn points(self, series: &Series) -> Vec<(Timestamp, f64)> {
-        let needs_complete = self == Measure::Calls && series.points.iter().any(|point| point.complete);
+        let needs_complete = self == Measure::Calls;
         let value = |calls: &CallStatistics| match self {
             Measure::Calls => calls.calls_per_minute,
             Measure::Errors => calls.error_share,
@@ -73,10 +72,15 @@ impl Measure {
             Measure::Errors => (request.say("monitor-chart-errors"), ChartUnit::Share),
             Measure::Time => (request.say("monitor-chart-time"), ChartUnit::Millis),
         };
+        let value = self.points(series).last().map(|(_, value)| *value);
+        let so_far: Option<u64> = series.points.iter().map(|point| point.calls.calls).sum();
+        let so_far = so_far.filter(|_| self == Measure::Calls && value.is_none());
         LineChart {
             title: title.html(),
-            value: self.points(series).last().map(|(_, value)| *value),
-            note: Html::default(),
+            value,
+            note: so_far
+                .map(|calls| request.say("monitor-calls-so-far").count(calls).html())
+                .unwrap_or_default(),
             unit,
             period: ChartPeriod {
                 from: series.from,
@@ -222,6 +226,7 @@ pub(in crate::pages) fn call_cells(request: &PageRequest, calls: &CallStatistics
 #[cfg(test)]
 mod tests {
     use orana_api::configs::ConfigName;
+    use orana_api::monitor::{SeriesPoint, StatisticsSource};
 
     use super::*;
 
@@ -244,6 +249,26 @@ mod tests {
             (AuditEvent::ConfigNodeWritten { path }, "cart"),
         ] {
             assert_eq!(changed_name(&event), Some(expected));
+        }
+    }
+
+    #[test]
+    fn an_incomplete_minute_is_never_shown_as_a_rate() {
+        let at = Timestamp::UNIX_EPOCH;
+        for (complete, expected) in [(false, vec![]), (true, vec![(at, 20.0)])] {
+            let calls = CallStatistics {
+                calls_per_minute: Some(20.0),
+                ..CallStatistics::default()
+            };
+            let series = Series {
+                source: StatisticsSource::Reports,
+                from: at,
+                to: at + DAY,
+                step_ms: 60_000,
+                points: vec![SeriesPoint { at, complete, calls }],
+                marks: Vec::new(),
+            };
+            assert_eq!(Measure::Calls.points(&series), expected);
         }
     }
 }

@@ -10,8 +10,8 @@ use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberState};
 use orana_api::monitor::{GetSeries, StatisticsSource};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
 
-use self::problems::ProblemRow;
-pub(super) use self::problems::{card as problems_card, level_of};
+use self::problems::{ProblemRow, keep_first_of_each_kind};
+pub(super) use self::problems::{card as problems_card, card_of_client as client_problems_card, level_of};
 use super::{changes, cluster, monitor};
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult};
@@ -26,6 +26,7 @@ struct OverviewTemplate<'a> {
     problems: Vec<ProblemRow<'a>>,
     problems_card: Html,
     drains: Vec<&'a OpenProblem>,
+    hidden_drains: usize,
     trends: Html,
     charts: Html,
     changes: Html,
@@ -52,6 +53,7 @@ impl OverviewTemplate<'_> {
         let worst = self.problems.first().filter(|row| row.level <= Level::Warn);
         match worst.and_then(|row| row.headline.clone()) {
             Some(headline) => headline,
+            None if self.overview.muted.iter().any(is_outage) => self.request.say("overview-muted-outage").html(),
             None if self.overview.services == 0 => self.request.say("overview-no-services").html(),
             None if self.overview.healthy_services < self.overview.services => {
                 self.request.say("overview-no-failures").html()
@@ -63,7 +65,7 @@ impl OverviewTemplate<'_> {
     /// The number of the problems that the verdict does not name.
     fn further_problems(&self) -> Html {
         let is_first_named = self.problems.first().is_some_and(|row| row.headline.is_some());
-        match self.problems.len() - usize::from(is_first_named) {
+        match self.problems.len() + self.overview.omitted_problems - usize::from(is_first_named) {
             0 => Html::default(),
             count if is_first_named => self.request.say("overview-more-problems").count(count).html(),
             count => self.request.say("overview-things-to-do").count(count).html(),
@@ -79,7 +81,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
     if first_run::applies(request, &overview) && !has_own_problem {
         return first_run::show(request, &overview);
     }
-    let (drains, problems): (Vec<_>, Vec<_>) = overview.problems.iter().partition(|problem| is_drain(problem));
+    let (mut drains, problems): (Vec<_>, Vec<_>) = overview.problems.iter().partition(|problem| is_drain(problem));
     let problems_card = problems_card(request, problems.iter().copied().chain(&overview.muted));
     let mut problems: Vec<_> = problems.into_iter().map(|one| ProblemRow::new(request, one)).collect();
     problems.sort_by_key(|row| row.level);
@@ -89,6 +91,7 @@ pub(super) async fn show(request: &PageRequest) -> PageResult {
         overview: &overview,
         problems,
         problems_card,
+        hidden_drains: keep_first_of_each_kind(&mut drains),
         drains,
         trends: trends::charts(request, &overview.trend).await,
         charts: charts(request).await,
@@ -104,6 +107,16 @@ impl OverviewTemplate<'_> {
     fn drained(&self, drain: &OpenProblem) -> Html {
         drained_name(self.request, &drain.subject)
     }
+}
+
+/// A retired service counts only while it has consumers.
+fn is_outage(problem: &OpenProblem) -> bool {
+    use OpenProblemKind::{Blocked, NoProvider, NoneServing, UnresolvedSubscription};
+    let is_retired = problem.mute.as_ref().is_some_and(|mute| mute.until.is_none());
+    matches!(
+        problem.kind,
+        Blocked | NoProvider | NoneServing | UnresolvedSubscription
+    ) && (!is_retired || problem.count > Some(0))
 }
 
 fn is_drain(problem: &OpenProblem) -> bool {
@@ -123,7 +136,12 @@ async fn charts(request: &PageRequest) -> Html {
         ..GetSeries::default()
     };
     match request.call_quietly(&query).await {
-        Ok(series) => monitor::call_charts(request, &series),
+        Ok(mut series) => {
+            // Like the trends above them, the charts start with their data. A few minutes would be a dot within the hour.
+            series.from = series.points.first().map_or(series.from, |first| first.at);
+            series.marks.retain(|mark| mark.at >= series.from);
+            monitor::call_charts(request, &series)
+        }
         Err(_) => Html::default(),
     }
 }

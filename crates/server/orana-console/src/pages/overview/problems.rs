@@ -1,12 +1,14 @@
 //! Puts a problem into words: what is wrong, its cause, and the action that fixes it.
 
+use std::collections::BTreeMap;
+
 use askama::Template;
 use orana_api::overview::{OpenProblem, OpenProblemKind as Kind};
 use orana_api::problems::{AffectedService, ProblemSeverity};
 
 use crate::html::Html;
 use crate::link::Link;
-use crate::pages::rules;
+use crate::pages::{clients, rules};
 use crate::request::PageRequest;
 use crate::ui::{self, Level, short_name};
 use crate::words::Sentence;
@@ -14,6 +16,7 @@ use crate::words::Sentence;
 /// Further callers are left out of a sentence.
 const MAX_CALLERS: usize = 2;
 const MAX_SHOWN_SERVICES: usize = 9;
+const MAX_SHOWN_OF_A_KIND: usize = 12;
 
 #[derive(Template)]
 #[template(path = "overview/problems.html")]
@@ -21,6 +24,8 @@ struct ProblemsTemplate<'a> {
     request: &'a PageRequest,
     open: Vec<ProblemRow<'a>>,
     muted: Vec<ProblemRow<'a>>,
+    /// The number of open problems without a row.
+    hidden: usize,
 }
 
 pub(super) struct ProblemRow<'a> {
@@ -54,13 +59,50 @@ pub(in crate::pages) fn level_of(kind: Kind) -> Level {
 
 /// The card with these problems, the worst one first and the muted ones folded. Empty if there are none.
 pub(in crate::pages) fn card<'a>(request: &'a PageRequest, problems: impl Iterator<Item = &'a OpenProblem>) -> Html {
-    let rows = problems.map(|problem| ProblemRow::new(request, problem));
-    let (muted, mut open): (Vec<_>, Vec<_>) = rows.partition(|row| row.problem.mute.is_some());
+    render_card(request, problems, |problem| ProblemRow::new(request, problem))
+}
+
+/// Like [`card`], for the page of the affected client. There, the next step is to open what the client probably meant.
+pub(in crate::pages) fn card_of_client(request: &PageRequest, problems: &[OpenProblem]) -> Html {
+    render_card(request, problems.iter(), |problem| {
+        let mut row = ProblemRow::new(request, problem);
+        if let Some(meant) = &problem.near_match {
+            row.action.label = request.say("clients-open").with("name", short_name(&meant.name)).html();
+            row.action.target = clients::near_match_page(meant);
+        }
+        row
+    })
+}
+
+fn render_card<'a>(
+    request: &'a PageRequest,
+    problems: impl Iterator<Item = &'a OpenProblem>,
+    describe: impl Fn(&'a OpenProblem) -> ProblemRow<'a>,
+) -> Html {
+    let (muted, mut open): (Vec<_>, Vec<_>) = problems.partition(|problem| problem.mute.is_some());
+    let hidden = keep_first_of_each_kind(&mut open);
+    let [muted, mut open] = [muted, open].map(|list| Vec::from_iter(list.into_iter().map(&describe)));
     open.sort_by_key(|row| row.level);
     if open.is_empty() && muted.is_empty() {
         return Html::default();
     }
-    Html::of(&ProblemsTemplate { request, open, muted })
+    Html::of(&ProblemsTemplate {
+        request,
+        open,
+        muted,
+        hidden,
+    })
+}
+
+/// Returns the number of the removed problems.
+pub(super) fn keep_first_of_each_kind(problems: &mut Vec<&OpenProblem>) -> usize {
+    let mut counts = BTreeMap::new();
+    let is_surplus = |problem: &mut &OpenProblem| {
+        let count = counts.entry(problem.kind).or_insert(0);
+        *count += 1;
+        *count > MAX_SHOWN_OF_A_KIND
+    };
+    problems.extract_if(.., is_surplus).count()
 }
 
 /// The services without instances that a problem is about, each with the number of its consumers.
@@ -267,9 +309,10 @@ fn callers_of(problem: &OpenProblem) -> Vec<&str> {
     callers
 }
 
-/// Whether a service has crashed without consumers. It may have been removed, but its events remain.
+/// Whether a service has been removed, or has crashed without consumers and soon will be. Its events remain.
 fn is_lost(problem: &OpenProblem) -> bool {
-    !problem.services.is_empty() && problem.count == Some(0)
+    let is_removed = problem.kind == Kind::NoProvider && problem.total.is_none();
+    is_removed || (!problem.services.is_empty() && problem.count == Some(0))
 }
 
 fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {

@@ -9,7 +9,7 @@ use orana_api::problems::ProblemSeverity;
 use super::level_of;
 use crate::html::Html;
 use crate::request::PageRequest;
-use crate::ui::{self, Level};
+use crate::ui::{self, ChartMark, ChartPeriod, Level};
 
 const COLUMNS: u32 = 60;
 /// The lengths of a column, in seconds. A period that needs more gets whole days.
@@ -27,6 +27,7 @@ const SEVERITIES: [ProblemSeverity; 3] = [
 struct HistogramTemplate<'a> {
     request: &'a PageRequest,
     histogram: Histogram,
+    marks: Html,
 }
 
 struct Histogram {
@@ -98,13 +99,21 @@ impl Histogram {
 }
 
 /// Empty without events. The chart ends at `to`.
-pub(super) fn html(request: &PageRequest, events: &[(Timestamp, ProblemSeverity)], to: Timestamp) -> Html {
+pub(super) fn html(
+    request: &PageRequest,
+    events: &[(Timestamp, ProblemSeverity)],
+    marks: &[ChartMark],
+    to: Timestamp,
+) -> Html {
     if events.is_empty() {
         return Html::default();
     }
+    let histogram = Histogram::new(events, to);
+    let (from, step) = (histogram.times()[0], histogram.step);
     Html::of(&HistogramTemplate {
         request,
-        histogram: Histogram::new(events, to),
+        histogram,
+        marks: ChartPeriod { from, to, step }.marks(marks),
     })
 }
 

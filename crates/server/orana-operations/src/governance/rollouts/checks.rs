@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use futures_util::future::join_all;
 use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
-use orana_catalog::{Audience, Config, HttpProbe, ProbeOutcome, Snapshot, StageAudience};
+use orana_catalog::{Audience, Config, ConfigListener, HttpProbe, ProbeOutcome, Snapshot, StageAudience};
 use orana_core::Timestamp;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -20,7 +20,7 @@ use crate::monitor::prometheus;
 
 /// In a query, this stands for the addresses of the canaries or of the baseline.
 pub(super) const HOSTS_PLACEHOLDER: &str = "$hosts";
-const MAX_WATCHED: usize = 50;
+const MIN_SAMPLE_SIZE: usize = 50;
 const MAX_PROBES_PER_HOST: usize = 4;
 const MAX_SPANS: usize = 12;
 
@@ -39,8 +39,16 @@ pub(super) struct StageableListeners {
     pub(super) unstageable: usize,
 }
 
+/// What is registered at one host.
+pub(super) struct HostEndpoints {
+    /// The position of its first service in [`RolloutRecord::services`].
+    service_group: usize,
+    is_serving: bool,
+    probes: BTreeSet<HttpProbe>,
+}
+
 /// The health endpoints of each host.
-pub(super) type Endpoints = BTreeMap<String, BTreeSet<HttpProbe>>;
+pub(super) type Endpoints = BTreeMap<String, HostEndpoints>;
 
 pub(super) fn overrides_of(policy: &RolloutPolicy) -> EndpointOverrides<'_> {
     EndpointOverrides {
@@ -56,19 +64,27 @@ pub(super) fn find_endpoints(
     is_wanted: impl Fn(&str) -> bool,
 ) -> Endpoints {
     let mut endpoints = Endpoints::new();
-    let services = record
-        .services
-        .iter()
-        .flat_map(|directory| snapshot.in_directory(directory));
-    for instance in services.flat_map(|service| service.instances.iter()) {
-        if is_wanted(&instance.address.host)
-            && !instance.is_drained
-            && !instance.is_remote()
-            && let Some(probe) = health_probe(instance, overrides_of(&record.rollout.policy), "")
+    for (service_group, directory) in record.services.iter().enumerate() {
+        for instance in snapshot
+            .in_directory(directory)
+            .flat_map(|service| service.instances.iter())
         {
-            let of_host = endpoints.entry(instance.address.host.to_string()).or_default();
-            if of_host.len() < MAX_PROBES_PER_HOST {
-                of_host.insert(probe);
+            if is_wanted(&instance.address.host)
+                && !instance.is_drained
+                && !instance.is_remote()
+                && let Some(probe) = health_probe(instance, overrides_of(&record.rollout.policy), "")
+            {
+                let of_host = endpoints
+                    .entry(instance.address.host.to_string())
+                    .or_insert(HostEndpoints {
+                        service_group,
+                        is_serving: false,
+                        probes: BTreeSet::new(),
+                    });
+                of_host.is_serving |= instance.is_serving();
+                if of_host.probes.len() < MAX_PROBES_PER_HOST {
+                    of_host.probes.insert(probe);
+                }
             }
         }
     }
@@ -115,29 +131,47 @@ fn append(checks: &mut Vec<CheckSpan>, result: CheckResult, now: Timestamp) {
     }
 }
 
-/// Replaces the baseline hosts that are gone. Hosts that can be probed are preferred.
-fn fill_sample(
-    rollout: &mut Rollout,
-    audience: &StageAudience,
-    listeners: &StageableListeners,
-    endpoints: &Endpoints,
-    now: Timestamp,
-) {
+/// Each service needs a canary and a baseline.
+fn sample_size(record: &RolloutRecord) -> usize {
+    MIN_SAMPLE_SIZE.max(2 * record.services.len())
+}
+
+fn forget_lost_baseline(rollout: &mut Rollout, now: Timestamp) {
     rollout.instances.retain(|one| {
         let gone_for = Checks(&one.checks).lasted(|result| result == CheckResult::Gone, now);
         one.canary_since.is_some() || gone_for < Some(RECONNECT_TIME)
     });
-    let watched = BTreeSet::from_iter(rollout.instances.iter().map(|one| one.host.clone()));
-    let mut others = Vec::from_iter(listeners.hosts.difference(&watched));
-    others.sort_by_key(|host| !endpoints.contains_key(*host));
-    for host in others.into_iter().take(MAX_WATCHED.saturating_sub(watched.len())) {
-        rollout.instances.push(WatchedInstance {
-            host: host.clone(),
-            canary_since: audience.includes(host).then_some(now),
-            was_healthy: false,
-            checks: Vec::new(),
-        });
+}
+
+/// The unwatched hosts, in the order in which they join the sample. The services take turns, because a change to a shared
+/// config may break only one of them. Hosts that cannot be probed come last.
+fn sample_order(watched: &[WatchedInstance], listening: &BTreeSet<String>, endpoints: &Endpoints) -> Vec<String> {
+    let mut turns: BTreeMap<Option<usize>, usize> = BTreeMap::new();
+    for instance in watched {
+        *turns.entry(instance.service_group).or_default() += 1;
     }
+    let watched = BTreeSet::from_iter(watched.iter().map(|one| one.host.clone()));
+    let mut others = Vec::from_iter(listening.difference(&watched));
+    others.sort_by_key(|host| !endpoints.get(*host).is_some_and(|found| found.is_serving));
+    let mut ranked = Vec::new();
+    for host in others {
+        let group = endpoints.get(host).map(|found| found.service_group);
+        let turn = turns.entry(group).or_default();
+        ranked.push((group.is_none(), *turn, host));
+        *turn += 1;
+    }
+    ranked.sort();
+    ranked.into_iter().map(|(.., host)| host.clone()).collect()
+}
+
+/// Any account that may read a config can claim any address. If a listener really connects from that address, the
+/// listeners that only claim it are ignored, so that they cannot fail or stall a canary.
+fn without_impostors(mut listeners: Vec<ConfigListener>) -> Vec<ConfigListener> {
+    let claimed = |listener: &ConfigListener| listener.client.as_ref()?.address.parse::<IpAddr>().ok();
+    let is_verified = |listener: &ConfigListener| claimed(listener) == Some(listener.address.ip().to_canonical());
+    let verified = BTreeSet::from_iter(listeners.iter().filter(|one| is_verified(one)).map(claimed));
+    listeners.retain(|one| is_verified(one) || !verified.contains(&claimed(one)));
+    listeners
 }
 
 /// Brackets keep a dot literal in any kind of PromQL string. The hosts are IP addresses, so nothing else needs escaping.
@@ -148,7 +182,7 @@ fn query_for(query: &str, hosts: &[&str]) -> String {
 impl Operations {
     pub(super) async fn stageable_listeners(&self, config: &Config) -> StageableListeners {
         let mut found = StageableListeners::default();
-        for listener in self.catalog.config_listeners(&config.id).await {
+        for listener in without_impostors(self.catalog.config_listeners(&config.id).await) {
             let Some(client) = listener
                 .client
                 .filter(|client| client.address.parse::<IpAddr>().is_ok())
@@ -181,18 +215,40 @@ impl Operations {
         audience: Option<&StageAudience>,
         listeners: &StageableListeners,
     ) {
+        if audience.is_some() {
+            extend_plan(&mut record.rollout, listeners.hosts.len());
+            forget_lost_baseline(&mut record.rollout, wall_time());
+        }
         // A full sample needs no further endpoints, which saves decoding thousands of instances.
-        let watched = &record.rollout.instances;
-        let is_wanted = |host: &str| watched.len() < MAX_WATCHED || watched.iter().any(|one| one.host == host);
-        let endpoints = find_endpoints(snapshot, record, is_wanted);
+        let watched = BTreeSet::from_iter(record.rollout.instances.iter().map(|one| one.host.as_str()));
+        let vacancies = sample_size(record).saturating_sub(watched.len());
+        let endpoints = find_endpoints(snapshot, record, |host| vacancies > 0 || watched.contains(host));
         let rollout = &mut record.rollout;
-        if let Some(audience) = audience {
-            extend_plan(rollout, listeners.hosts.len());
-            fill_sample(rollout, audience, listeners, &endpoints, wall_time());
+        if let Some(audience) = audience.filter(|_| vacancies > 0) {
+            let hosts = sample_order(&rollout.instances, &listeners.hosts, &endpoints);
+            rollout
+                .instances
+                .extend(hosts.into_iter().take(vacancies).map(|host| WatchedInstance {
+                    canary_since: audience.includes(&host).then(wall_time),
+                    host,
+                    service_group: None,
+                    is_serving: false,
+                    was_healthy: false,
+                    checks: Vec::new(),
+                }));
+        }
+        for instance in &mut rollout.instances {
+            if let Some(found) = endpoints.get(&instance.host) {
+                instance.service_group = Some(found.service_group);
+                instance.is_serving = found.is_serving;
+            }
         }
         let namespace = &rollout.config.namespace;
         let probes = rollout.instances.iter().map(|instance| {
-            let targets = endpoints.get(&instance.host).into_iter().flatten();
+            let targets = endpoints
+                .get(&instance.host)
+                .into_iter()
+                .flat_map(|found| &found.probes);
             join_all(targets.map(|target| self.catalog.probe(namespace, target)))
         });
         let (outcomes, of_canaries, of_baseline) = tokio::join!(
@@ -269,6 +325,40 @@ mod tests {
             let results = rollout.instances.iter().map(|one| result_of(one, probed, &listeners));
             assert_eq!(Vec::from_iter(results), expected, "{probed:?}");
         }
+    }
+
+    #[test]
+    fn services_take_turns_in_the_sample() {
+        let listening = BTreeSet::from(["a-job", "cart1", "cart2", "cart3", "pay1", "pay2"].map(str::to_owned));
+        let endpoints = listening.iter().skip(1).map(|host| {
+            let found = HostEndpoints {
+                service_group: usize::from(host.starts_with("pay")),
+                is_serving: host != "cart1",
+                probes: BTreeSet::new(),
+            };
+            (host.clone(), found)
+        });
+        let order = sample_order(&[], &listening, &endpoints.collect());
+        assert_eq!(order.join(" "), "cart2 pay1 cart3 pay2 cart1 a-job");
+    }
+
+    #[test]
+    fn a_listener_cannot_speak_for_a_host_that_has_its_own_connection() {
+        let listener = |(source, claimed): (u8, u8)| ConfigListener {
+            protocol: orana_access::ProtocolKind::Http,
+            address: ([10, 0, 0, source], 1).into(),
+            label: Default::default(),
+            is_current: true,
+            rejection: None,
+            client: Some(orana_catalog::ConfigClient {
+                address: format!("10.0.0.{claimed}"),
+                ..Default::default()
+            }),
+        };
+        let (canary, impostor, behind_nat) = ((1, 1), (2, 1), (3, 4));
+        let kept = without_impostors([canary, impostor, behind_nat].map(listener).into());
+        let sources = Vec::from_iter(kept.iter().map(|one| one.address.ip().to_string()));
+        assert_eq!(sources, ["10.0.0.1", "10.0.0.3"]);
     }
 
     #[test]

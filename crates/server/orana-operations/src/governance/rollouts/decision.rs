@@ -1,6 +1,7 @@
 //! Decides from the recorded checks whether a rollout advances, pauses or rolls back. It is called right after a round of
 //! checks, so the latest result of each instance is current.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutState, WatchedInstance};
@@ -14,8 +15,14 @@ const CONFIRMATION_TIME: Duration = Duration::from_millis(3_500);
 /// Intermittent failures count once there are [`MAX_FLAPS`] within this time.
 const FLAP_WINDOW: Duration = Duration::from_mins(1);
 const MAX_FLAPS: usize = 3;
-/// A rollback needs a baseline without any failure for this long. A shared outage does not reach all instances at once.
+/// A rollback needs a baseline that has passed for this long. A shared outage does not reach all instances at once.
 const BASELINE_QUIET_TIME: Duration = Duration::from_secs(15);
+/// Failures of the baseline are noise if the share of failing canaries is more than this many times as large.
+const NOISE_RATIO: usize = 4;
+/// How long canaries may fail while the baseline flaps, before an operator is asked.
+const MAX_UNSETTLED_TIME: Duration = Duration::from_secs(30);
+/// How long a new process may fail its checks because it is still starting.
+const STARTUP_TIME: Duration = Duration::from_mins(2);
 /// Clients reconnect and register again within this time after a member fails.
 pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(30);
 
@@ -23,12 +30,13 @@ pub(super) const RECONNECT_TIME: Duration = Duration::from_secs(30);
 #[derive(Clone, Copy)]
 pub(super) struct Checks<'c>(pub(super) &'c [CheckSpan]);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// If the canaries of several services fail, the first variant that applies to any of them decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Baseline {
-    Passing,
     Failing,
     /// The next checks will tell.
     Unsettled,
+    Passing,
     Absent,
 }
 
@@ -70,11 +78,22 @@ impl Checks<'_> {
     }
 }
 
-fn judge_baseline(baseline: &[Checks<'_>], now: Timestamp) -> Baseline {
+/// At least one of `canaries` is failing.
+fn judge_baseline(canaries: &[Checks<'_>], baseline: &[Checks<'_>], now: Timestamp) -> Baseline {
+    let failing_canaries = canaries.iter().filter(|checks| checks.is_failing(now)).count();
+    let failing_for = canaries
+        .iter()
+        .filter_map(|checks| checks.lasted(CheckResult::is_failure, now))
+        .max();
     let any = |test: &dyn Fn(Checks<'_>) -> bool| baseline.iter().copied().any(test);
-    if any(&|checks| checks.is_failing(now)) {
+    let exceeds_noise = |test: &dyn Fn(Checks<'_>) -> bool| {
+        let count = baseline.iter().filter(|checks| test(**checks)).count();
+        count > 0 && count * canaries.len() * NOISE_RATIO >= failing_canaries * baseline.len()
+    };
+    let is_flapping = exceeds_noise(&|checks| checks.recent_failures(BASELINE_QUIET_TIME, now) > 0);
+    if exceeds_noise(&|checks| checks.is_failing(now)) || (is_flapping && failing_for >= Some(MAX_UNSETTLED_TIME)) {
         Baseline::Failing
-    } else if any(&|checks| checks.recent_failures(BASELINE_QUIET_TIME, now) > 0) {
+    } else if is_flapping {
         Baseline::Unsettled
     } else if any(&|checks| checks.lasted(has_signal, now).is_some()) {
         Baseline::Passing
@@ -91,6 +110,19 @@ fn judge_baseline(baseline: &[Checks<'_>], now: Timestamp) -> Baseline {
 
 fn canaries(rollout: &Rollout) -> impl Iterator<Item = &WatchedInstance> + Clone {
     rollout.instances.iter().filter(|one| one.canary_since.is_some())
+}
+
+/// Services have different dependencies, so one says nothing about the health of another.
+fn judge_service(rollout: &Rollout, group: Option<usize>, now: Timestamp) -> Baseline {
+    let [canaries, baseline] = [true, false].map(|is_canary| {
+        let of_service = rollout
+            .instances
+            .iter()
+            .filter(|one| one.service_group == group && one.was_healthy);
+        let selected = of_service.filter(|one| one.canary_since.is_some() == is_canary);
+        Vec::from_iter(selected.map(|one| Checks(&one.checks)))
+    });
+    judge_baseline(&canaries, &baseline, now)
 }
 
 /// A rejection names the content as the cause, so neither canaries nor baseline need a health endpoint for it.
@@ -122,29 +154,34 @@ fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)
         return Some(rejection);
     }
     let failing = canaries(rollout).filter(|one| one.was_healthy && Checks(&one.checks).is_failing(now));
-    let count = failing.count();
-    if count > 0 {
-        let baseline = rollout
-            .instances
-            .iter()
-            .filter(|one| one.canary_since.is_none() && one.was_healthy);
+    let count = failing.clone().count();
+    let services = BTreeSet::from_iter(failing.map(|one| one.service_group));
+    if let Some(baseline) = services
+        .into_iter()
+        .map(|group| judge_service(rollout, group, now))
+        .min()
+    {
         let cause = message!(
             RolloutCanariesFailed,
             "{count} of {total} canary instances failed their health checks",
             count = count,
             total = canaries(rollout).count()
         );
-        return Some((
-            judge_baseline(&Vec::from_iter(baseline.map(|one| Checks(&one.checks))), now),
-            cause,
-        ));
+        return Some((baseline, cause));
     }
     Checks(&rollout.canary_query).is_failing(now).then(|| {
         let cause = message!(
             RolloutQueryFailed,
             "the Prometheus query for the canaries is above its limit"
         );
-        (judge_baseline(&[Checks(&rollout.baseline_query)], now), cause)
+        (
+            judge_baseline(
+                &[Checks(&rollout.canary_query)],
+                &[Checks(&rollout.baseline_query)],
+                now,
+            ),
+            cause,
+        )
     })
 }
 
@@ -223,6 +260,18 @@ fn judge_progress(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
             "the Prometheus query returns no value for the canaries"
         )));
     }
+    // Some values are read only at startup, so they break only the processes that start during the stage.
+    let newcomers = canaries(rollout).filter(|one| !one.was_healthy && one.canary_since > Some(started_at));
+    if let Some(time) = newcomers
+        .filter_map(|one| Checks(&one.checks).lasted(CheckResult::is_failure, now))
+        .max()
+    {
+        let cause = message!(
+            RolloutNewCanaryFailing,
+            "an instance that started with the new content has never passed its health check"
+        );
+        return (time >= STARTUP_TIME).then_some(Transition::Pause(cause));
+    }
     let mut healthy = canaries(rollout).filter(|one| one.was_healthy).peekable();
     if has_probes && healthy.peek().is_none() {
         return Some(Transition::Pause(message!(
@@ -291,6 +340,8 @@ pub(super) mod tests {
         for (prefix, group) in [("c", canaries), ("b", baseline)] {
             instances.extend(group.iter().enumerate().map(|(number, checks)| WatchedInstance {
                 host: format!("{prefix}{number}"),
+                service_group: Some(0),
+                is_serving: true,
                 canary_since: (prefix == "c").then_some(at(0)),
                 was_healthy: checks.contains("passed"),
                 checks: spans(checks),
@@ -379,6 +430,52 @@ pub(super) mod tests {
                 expected,
                 "{canary} / {baseline} at {seconds}"
             );
+        }
+    }
+
+    #[test]
+    fn noise_in_a_large_baseline_does_not_prevent_a_rollback() {
+        const BLIP: &str = "0:passed 70:failed 72:passed";
+        for (healthy_canaries, noisy, healthy_baseline, seconds, expected) in [
+            (0, BLIP, 48, 75, "roll back"),
+            (0, FAILING, 6, 75, "roll back"),
+            (0, FAILING, 3, 75, "rollout-both-failing"),
+            (9, FAILING, 19, 75, "rollout-both-failing"),
+            (0, BLIP, 2, 75, "wait"),
+            (0, BLIP, 2, 80, "rollout-both-failing"),
+        ] {
+            let canaries = [vec![FAILING], vec![HEALTHY; healthy_canaries]].concat();
+            let baseline = [vec![noisy], vec![HEALTHY; healthy_baseline]].concat();
+            assert_eq!(
+                outcome(&rollout(&canaries, &baseline), seconds),
+                expected,
+                "{baseline:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn another_service_is_no_baseline() {
+        for (baseline, expected) in [
+            (&[HEALTHY][..], "rollout-no-baseline"),
+            (&[FAILING, HEALTHY], "roll back"),
+        ] {
+            let mut rollout = rollout(&[FAILING], baseline);
+            rollout.instances[1].service_group = Some(1);
+            assert_eq!(outcome(&rollout, 54), expected);
+        }
+    }
+
+    #[test]
+    fn a_stage_waits_for_the_processes_that_start_during_it() {
+        for (checks, seconds, expected) in [
+            ("90:failed", 100, "wait"),
+            ("90:failed 110:passed", 114, "Advance"),
+            ("90:failed", 210, "rollout-new-canary-failing"),
+        ] {
+            let mut rollout = rollout(&[HEALTHY, checks], &[]);
+            rollout.instances[1].canary_since = Some(at(90));
+            assert_eq!(outcome(&rollout, seconds), expected, "{checks}");
         }
     }
 

@@ -1,13 +1,22 @@
 //! Decides how many instances each stage has, and which ones become canaries.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::rollouts::{CheckResult, DEFAULT_PERCENT, Rollout, RolloutPolicy, RolloutStage};
 use orana_catalog::StageAudience;
 use orana_core::Timestamp;
+use orana_wire::nacos::content_md5;
 
-/// Before the last stage, the rest of the watched sample stays in the baseline.
-const MAX_WATCHED_CANARIES: usize = 30;
+/// The share of a service's watched instances that become canaries before the last stage. The rest is its baseline.
+const WATCHED_CANARY_PERCENT: usize = 60;
+
+/// The hosts that are not canaries yet.
+struct Candidates {
+    /// In the order in which they are chosen.
+    hosts: Vec<String>,
+    /// How many of the first hosts are needed to give each service a canary, if it can spare one.
+    uncovered_services: usize,
+}
 
 /// More than the first stage, but never all instances.
 fn middle_stage_size(instances: usize, policy: &RolloutPolicy) -> usize {
@@ -34,21 +43,64 @@ pub(super) fn extend_plan(rollout: &mut Rollout, instances: usize) {
     }
 }
 
-/// The listening hosts that are not canaries yet, in the order in which they are chosen. Healthy ones come first, because
-/// only their failure proves that the change is bad.
-fn candidates<'r>(rollout: &'r Rollout, audience: &StageAudience, listening: &'r BTreeSet<String>) -> Vec<&'r String> {
-    let (canaries, baseline): (Vec<_>, Vec<_>) = rollout.instances.iter().partition(|one| audience.includes(&one.host));
-    let (healthy, unhealthy): (Vec<_>, Vec<_>) = baseline.into_iter().partition(|one| one.was_healthy);
-    let (preferred, reserved) =
-        healthy.split_at(MAX_WATCHED_CANARIES.saturating_sub(canaries.len()).min(healthy.len()));
-    let is_watched = |host: &String| rollout.instances.iter().any(|one| one.host == *host);
-    let unwatched = listening
-        .iter()
-        .filter(|host| !is_watched(host) && !audience.includes(host));
-    let mut hosts = Vec::from_iter(preferred.iter().map(|one| &one.host));
-    hosts.extend(unwatched);
-    hosts.extend(unhealthy.iter().chain(reserved).map(|one| &one.host));
-    hosts
+/// Healthy hosts with traffic come first, because only their failure shows that the change is bad. Each service gets its
+/// first canary before another one gets its second.
+fn candidates(rollout: &Rollout, audience: &StageAudience, listening: &BTreeSet<String>) -> Candidates {
+    let mut by_service: BTreeMap<_, Vec<&String>> = BTreeMap::new();
+    let mut unsuitable = Vec::new();
+    for instance in &rollout.instances {
+        if instance.was_healthy && instance.is_serving {
+            by_service
+                .entry(instance.service_group)
+                .or_default()
+                .push(&instance.host);
+        } else if !audience.includes(&instance.host) {
+            unsuitable.push(&instance.host);
+        }
+    }
+    let mut first = Vec::new();
+    let mut further = Vec::new();
+    let mut reserved = Vec::new();
+    let mut last = Vec::new();
+    for hosts in by_service.values() {
+        let canaries = hosts.iter().filter(|host| audience.includes(host)).count();
+        for (number, host) in (canaries + 1..).zip(hosts.iter().filter(|host| !audience.includes(host))) {
+            let percent = number * 100 / hosts.len();
+            if number == hosts.len() && number > 1 {
+                last.push((percent, *host));
+            } else if percent > WATCHED_CANARY_PERCENT {
+                reserved.push((percent, *host));
+            } else if number == 1 {
+                first.push((percent, *host));
+            } else {
+                further.push((percent, *host));
+            }
+        }
+    }
+    let watched = BTreeSet::from_iter(rollout.instances.iter().map(|one| &one.host));
+    let mut unwatched = Vec::from_iter(
+        listening
+            .iter()
+            .filter(|host| !watched.contains(host) && !audience.includes(host)),
+    );
+    // Neighboring addresses often belong to one service. A hash spreads the stage over all services.
+    unwatched.sort_by_cached_key(|host| content_md5(host.as_bytes()));
+
+    let uncovered_services = first.len();
+    let [first, further, reserved, last] = [first, further, reserved, last].map(|mut ranked| {
+        ranked.sort();
+        ranked.into_iter().map(|(_, host)| host)
+    });
+    let hosts = first
+        .chain(further)
+        .chain(unwatched)
+        .chain(reserved)
+        .chain(unsuitable)
+        .chain(last);
+    Candidates {
+        hosts: hosts.cloned().collect(),
+        uncovered_services,
+    }
 }
 
 /// Starts the bake time of `rollout.stage`, and adds canaries to `audience` until the stage has enough. No host ever
@@ -71,13 +123,14 @@ pub(super) fn enter_stage(
     if rollout.stage > 0 && rollout.stage + 1 == rollout.stages.len() {
         audience.addresses = None;
     } else {
+        let candidates = candidates(rollout, audience, listening);
+        let canaries = count_canaries(audience);
         let size = match rollout.stage {
             0 => 1,
-            _ => middle_stage_size(listening.len(), &rollout.policy),
+            _ => middle_stage_size(listening.len(), &rollout.policy).max(canaries + candidates.uncovered_services),
         };
-        let missing = size.saturating_sub(count_canaries(audience));
-        let chosen = candidates(rollout, audience, listening).into_iter().take(missing);
-        audience.addresses.get_or_insert_default().extend(chosen.cloned());
+        let chosen = candidates.hosts.into_iter().take(size.saturating_sub(canaries));
+        audience.addresses.get_or_insert_default().extend(chosen);
     }
     for instance in rollout.instances.iter_mut().filter(|one| audience.includes(&one.host)) {
         instance.canary_since.get_or_insert(now);
@@ -112,6 +165,35 @@ mod tests {
             };
             let sizes = Vec::from_iter(plan_stages(instances, &policy).iter().map(|stage| stage.instances));
             assert_eq!(sizes, expected);
+        }
+    }
+
+    #[test]
+    fn before_the_last_stage_each_service_has_a_serving_canary_and_a_baseline() {
+        // All fleets of three services with up to six instances each. A fourth service is disabled.
+        for sizes in (0..216).map(|number| [number % 6 + 1, number / 6 % 6 + 1, number / 36 + 1]) {
+            let groups = (0..3).flat_map(|group| vec![group; sizes[group]]);
+            let groups = Vec::from_iter([3, 3].into_iter().chain(groups));
+            let mut rollout = rollout(&[], &vec!["0:passed"; groups.len()]);
+            for (instance, group) in rollout.instances.iter_mut().zip(groups) {
+                instance.service_group = Some(group);
+                instance.is_serving = group != 3;
+            }
+            let listening = BTreeSet::from_iter(rollout.instances.iter().map(|one| one.host.clone()));
+            let mut audience = StageAudience {
+                base: Zxid(1),
+                addresses: Some(BTreeSet::new()),
+            };
+            for stage in 0..2 {
+                rollout.stage = stage;
+                enter_stage(&mut rollout, &mut audience, &listening, at(10));
+            }
+            let canaries = rollout.instances.iter().filter(|one| one.canary_since.is_some());
+            let count = |group| canaries.clone().filter(|one| one.service_group == Some(group)).count();
+            assert_eq!(count(3), 0, "{sizes:?}");
+            for (group, size) in sizes.into_iter().enumerate().filter(|(_, size)| *size > 1) {
+                assert!((1..size).contains(&count(group)), "{sizes:?}: service {group}");
+            }
         }
     }
 

@@ -8,6 +8,7 @@ use orana_api::configs::PutConfig;
 use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, StageAudience};
+use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
@@ -28,7 +29,7 @@ use crate::inventory::may_read_details;
 use crate::masking::sees_config_secrets;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
-const MAX_ACTIVE_PER_NAMESPACE: usize = 100;
+const MAX_ACTIVE_PER_ACCOUNT: usize = 100;
 const MAX_SERVICES: usize = 200;
 const MAX_ADDED_KEYS: usize = 20;
 
@@ -49,7 +50,7 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
     }
 }
 
-fn check_can_start(snapshot: &Snapshot, config: &Config) -> OperationResult<()> {
+fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> OperationResult<()> {
     check_no_rollout(config)?;
     if open_release(config).is_some() {
         return Err(OperationError::conflict(message!(
@@ -60,22 +61,40 @@ fn check_can_start(snapshot: &Snapshot, config: &Config) -> OperationResult<()> 
     }
     let state = snapshot.state();
     let released = ConfigId::with_canary_release(state, Some(&config.id.namespace));
-    let is_staged = |id: &&ConfigId| Config::read(state, id).is_ok_and(|other| other.staged().is_some());
-    if released.len() >= MAX_ACTIVE_PER_NAMESPACE
-        && released.iter().filter(is_staged).count() >= MAX_ACTIVE_PER_NAMESPACE
-    {
+    let is_own = |id: &&ConfigId| {
+        let other = OpenRollout::read(state, id).ok().flatten();
+        other.is_some_and(|other| other.config.staged().is_some() && other.record.rollout.by == caller.name())
+    };
+    if released.len() >= MAX_ACTIVE_PER_ACCOUNT && released.iter().filter(is_own).count() >= MAX_ACTIVE_PER_ACCOUNT {
         return Err(OperationError::conflict(message!(
             TooManyRollouts,
-            "this namespace already has {count} rollouts in progress; wait for one to end",
-            count = MAX_ACTIVE_PER_NAMESPACE
+            "you already have {count} rollouts in progress in this namespace; wait for one to end",
+            count = MAX_ACTIVE_PER_ACCOUNT
         )));
     }
     Ok(())
 }
 
-/// The caller's services that have an instance with a health endpoint on a listener's host. Where several share a host,
-/// those in the config's namespace win, because another team can choose any name. Among them, the one that is named
-/// like the config or its listener wins.
+/// How likely it is that a service on a listener's host is that listener, from least to most likely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    /// Eureka and ZooKeeper clients always register in `public`, wherever their configs are.
+    NamedInPublic,
+    SameNamespace,
+    NamedInSameNamespace,
+}
+
+/// `is_named` says whether the service is named like the config or its listener. A service in an unrelated namespace never
+/// fits, because another team can register any name at any address there, and would then control the rollout.
+fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option<Fit> {
+    match (service == config, is_named) {
+        (true, true) => Some(Fit::NamedInSameNamespace),
+        (true, false) => Some(Fit::SameNamespace),
+        (false, _) => (is_named && service.is_public()).then_some(Fit::NamedInPublic),
+    }
+}
+
+/// The services to probe: those that fit best on each listener's host, if they have a health endpoint.
 fn find_services(
     snapshot: &Snapshot,
     caller: &Caller,
@@ -86,16 +105,14 @@ fn find_services(
     let mut by_host: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for service in snapshot.services().filter(|service| may_read_details(service, caller)) {
         for instance in service.instances.iter() {
-            if listeners.hosts.contains(&*instance.address.host)
-                && health_probe(instance, overrides_of(policy), "").is_some()
-            {
-                let name = &**instance.application();
-                let is_named = is_config_of(&id.data_id, name) || listeners.applications.contains(name);
-                let fit = (service.id.namespace == id.namespace, is_named);
-                by_host
-                    .entry(&instance.address.host)
-                    .or_default()
-                    .push((fit, service.id.directory()));
+            if !listeners.hosts.contains(&*instance.address.host) {
+                continue;
+            }
+            let name = &**instance.application();
+            let is_named = is_config_of(&id.data_id, name) || listeners.applications.contains(name);
+            if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
+                let probed = health_probe(instance, overrides_of(policy), "").map(|_| service.id.directory());
+                by_host.entry(&instance.address.host).or_default().push((fit, probed));
             }
         }
     }
@@ -106,7 +123,7 @@ fn find_services(
             candidates
                 .iter()
                 .filter(|(fit, _)| Some(*fit) == best)
-                .map(|(_, one)| *one),
+                .filter_map(|(_, probed)| *probed),
         );
     }
     directories.into_iter().take(MAX_SERVICES).cloned().collect()
@@ -190,7 +207,7 @@ impl Operations {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.check_policy(caller, &request.policy)?;
         let config = snapshot.config(&id)?;
-        check_can_start(&snapshot, &config)?;
+        check_can_start(&snapshot, caller, &config)?;
         let direct = as_direct_publish(&request);
         let planned = plan_put(&config, direct.clone(), caller)?;
         let write = planned.writes[0].clone();
@@ -306,5 +323,25 @@ impl Operations {
             .catalog
             .commit(author, AuditNote::new(event, Some(&reason)), plan)
             .await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_service_in_an_unrelated_namespace_is_never_probed() {
+        for (service, config, is_named, expected) in [
+            ("prod", "prod", true, Some(Fit::NamedInSameNamespace)),
+            ("prod", "prod", false, Some(Fit::SameNamespace)),
+            ("public", "prod", true, Some(Fit::NamedInPublic)),
+            ("public", "prod", false, None),
+            ("dev", "prod", true, None),
+            ("dev", "public", true, None),
+        ] {
+            let [service, config] = [service, config].map(NamespaceId::from_stored);
+            assert_eq!(fit_of(&service, &config, is_named), expected, "{service} for {config}");
+        }
     }
 }

@@ -32,7 +32,7 @@ pub(crate) use self::summary::summarize;
 use super::service_health::ServiceHealth;
 use crate::monitor::jumps::ErrorJump;
 
-/// In each namespace, so that one team cannot displace the problems of another. The overview shows fewer.
+/// In each namespace, so that one team cannot displace the problems of another. The console shows fewer.
 pub(super) const MAX_PROBLEMS_OF_A_KIND: usize = 200;
 /// An expiry is a problem for this long.
 const RECENT_PERIOD: Duration = Duration::from_mins(30);
@@ -55,6 +55,8 @@ pub(super) struct ProblemSources<'a> {
     pub(super) member_events: Vec<MemberEvent>,
     /// Those that a survey of the clients has found.
     pub(super) of_clients: Vec<OpenProblem>,
+    /// Those of the removed services for which the survey has found subscribers.
+    pub(super) awaited: Vec<OpenProblem>,
     /// The recent rejections of applications, the newest one first.
     pub(super) rejections: Vec<AuditEntry>,
     pub(super) error_jumps: Vec<ErrorJump>,
@@ -77,8 +79,8 @@ impl ProblemSources<'_> {
     }
 }
 
-/// The most urgent kind comes first.
-pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
+/// The most urgent kind comes first. Also returns the number of problems beyond [`MAX_PROBLEMS_OF_A_KIND`].
+pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<OpenProblem>, usize) {
     let is_hint = |problem: &OpenProblem| {
         use OpenProblemKind::{BackupFailed, CertificateExpiry, NoAdministrator};
         matches!(problem.kind, BackupFailed | CertificateExpiry | NoAdministrator)
@@ -92,7 +94,8 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let mut degraded = of_degraded_services(sources);
     degraded.retain(|problem| remote_only.iter().all(|other| other.subject != problem.subject));
     let crashes = Crashes::new(sources);
-    let mut failing = of_failing_services(sources, &crashes);
+    let (mut failing, mut omitted) = of_failing_services(sources, &crashes);
+    failing.extend(of_awaited_services(sources, &crashes));
     failing.extend(of_crashed_services(sources, &crashes));
     for problem in failing.iter_mut().filter(|problem| !problem.services.is_empty()) {
         let hint = |at| member_hint(at, &sources.member_events, &sources.of_server);
@@ -122,20 +125,22 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
         hint,
     ];
     let mut problems = kinds.concat();
-    keep_first_of_each(&mut problems, MAX_PROBLEMS_OF_A_KIND, |one| {
+    omitted += keep_first_of_each(&mut problems, MAX_PROBLEMS_OF_A_KIND, |one| {
         (one.kind, one.namespaces.clone())
     });
-    problems
+    (problems, omitted)
 }
 
-/// Keeps the first `limit` items with each key.
-pub(super) fn keep_first_of_each<T, K: Ord>(items: &mut Vec<T>, limit: usize, key_of: impl Fn(&T) -> K) {
+/// Keeps the first `limit` items with each key. Returns the number of the others.
+pub(super) fn keep_first_of_each<T, K: Ord>(items: &mut Vec<T>, limit: usize, key_of: impl Fn(&T) -> K) -> usize {
+    let total = items.len();
     let mut counts = BTreeMap::new();
     items.retain(|item| {
         let count = counts.entry(key_of(item)).or_insert(0);
         *count += 1;
         *count <= limit
     });
+    total - items.len()
 }
 
 /// Gives each problem its ID, its summary and its mute.
@@ -197,9 +202,22 @@ fn move_near_matches(of_clients: &[OpenProblem], failing: &mut [OpenProblem]) ->
     remaining
 }
 
+/// The survey can be a few seconds old, so a service may have returned since.
+fn of_awaited_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> Vec<OpenProblem> {
+    let is_removed = |problem: &&OpenProblem| {
+        let id = parse_service_id(&problem.subject);
+        sources.services.iter().all(|health| health.service.id != id)
+    };
+    let explain = |problem: &OpenProblem| crashes.explain(problem.clone(), std::slice::from_ref(&problem.subject));
+    sources.awaited.iter().filter(is_removed).map(explain).collect()
+}
+
 /// The services without consumers whose last instance has crashed. Some have been removed since.
 fn of_crashed_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> Vec<OpenProblem> {
     let mut ids = BTreeSet::from_iter(crashes.service_ids());
+    for problem in &sources.awaited {
+        ids.remove(problem.subject.as_str());
+    }
     for health in sources
         .services
         .iter()
@@ -244,8 +262,8 @@ fn of_service(kind: OpenProblemKind, service_health: &ServiceHealth) -> OpenProb
     }
 }
 
-/// The service with the most consumers comes first.
-fn of_failing_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> Vec<OpenProblem> {
+/// The service with the most consumers comes first. Also returns the number of omitted ones.
+fn of_failing_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> (Vec<OpenProblem>, usize) {
     let mut failing: Vec<&ServiceHealth> = sources
         .services
         .iter()
@@ -253,7 +271,7 @@ fn of_failing_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> V
         .filter(|one| one.is_failing() && !is_out_on_purpose(one, sources.now))
         .collect();
     failing.sort_by_key(|service_health| Reverse(service_health.consumers));
-    keep_first_of_each(&mut failing, MAX_PROBLEMS_OF_A_KIND, |one| {
+    let omitted = keep_first_of_each(&mut failing, MAX_PROBLEMS_OF_A_KIND, |one| {
         one.service.id.namespace.clone()
     });
     let describe = |service_health: &ServiceHealth| {
@@ -284,7 +302,7 @@ fn of_failing_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> V
             _ => problem,
         }
     };
-    failing.into_iter().map(describe).collect()
+    (failing.into_iter().map(describe).collect(), omitted)
 }
 
 /// A service that has always lived at another site is no problem.
@@ -454,7 +472,10 @@ fn of_expiries(sources: &ProblemSources<'_>, explained: &BTreeSet<&str>) -> Vec<
         let is_recent = entry.at >= sources.now - RECENT_PERIOD;
         is_expiry && is_local_provider && is_recent && !explained.contains(&*entry.address)
     };
-    for entry in sources.departures.iter().filter(is_recent_expiry) {
+    // A busy namespace can fill the departures, but each namespace has its share of the crashes.
+    let is_displaced = |entry: &&EventEntry| sources.departures.last().is_none_or(|oldest| entry.at < oldest.at);
+    let displaced = sources.crashes.iter().filter(is_displaced);
+    for entry in sources.departures.iter().chain(displaced).filter(is_recent_expiry) {
         let host = Address::parse(&entry.address).host.into_owned();
         by_host.entry((host, &entry.namespace)).or_default().push(entry);
     }
@@ -554,7 +575,7 @@ mod tests {
             member_events,
             ..ProblemSources::default()
         };
-        let problems = join_losses(find_problems(&sources), &sources);
+        let problems = join_losses(find_problems(&sources).0, &sources);
         problems.iter().map(summary::summarize).collect()
     }
 
@@ -591,6 +612,16 @@ mod tests {
     }
 
     #[test]
+    fn later_departures_do_not_displace_an_expiry() {
+        let sources = ProblemSources {
+            departures: vec![event(9, "ship", "b:1", EventKind::Removed)],
+            crashes: vec![event(1, "pay", "a:1", EventKind::Expired)],
+            ..ProblemSources::default()
+        };
+        assert_eq!(of_expiries(&sources, &BTreeSet::new()).len(), 1);
+    }
+
+    #[test]
     fn a_loss_after_the_crash_of_a_member_names_that_member() {
         let restart = MemberEvent {
             at: Timestamp::from_secs(70),
@@ -618,6 +649,16 @@ mod tests {
                 "{seconds:?}"
             );
         }
+    }
+
+    #[test]
+    fn problems_beyond_the_limit_are_counted() {
+        let sources = ProblemSources {
+            of_clients: vec![OpenProblem::new(OpenProblemKind::StaleClient, "pay"); MAX_PROBLEMS_OF_A_KIND + 3],
+            ..ProblemSources::default()
+        };
+        let (problems, omitted) = find_problems(&sources);
+        assert_eq!((problems.len(), omitted), (MAX_PROBLEMS_OF_A_KIND, 3));
     }
 
     #[test]
@@ -661,7 +702,7 @@ mod tests {
             }],
             ..ProblemSources::default()
         };
-        let problems = find_problems(&sources);
+        let (problems, _) = find_problems(&sources);
         let found = problems
             .iter()
             .map(|problem| (problem.kind, &*problem.subject, problem.count));

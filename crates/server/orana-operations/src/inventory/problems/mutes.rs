@@ -23,8 +23,8 @@ use crate::{OperationError, OperationResult, Operations, shorten};
 
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
 const MAX_DURATION: Duration = Duration::from_hours(90 * 24);
-/// The retirement of a service that no longer exists is kept for this long, which is longer than its problem lasts.
-const RETIREMENT_RETENTION: Duration = Duration::from_hours(24);
+/// The retirement of a service that no longer exists is kept for this long, because clients may still ask for it.
+const RETIREMENT_RETENTION: Duration = MAX_DURATION;
 
 /// Stored under the ID of its problem.
 #[derive(Serialize, Deserialize)]

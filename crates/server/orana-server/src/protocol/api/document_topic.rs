@@ -23,6 +23,8 @@ pub(super) struct DocumentTopic {
     listener: Arc<DocumentListener>,
     /// The latest version, if it has not been sent to the client yet.
     unsent: Option<StoredDocument>,
+    /// Whether this member may have been lagging when the client asked for its first version.
+    pub(super) is_provisional: bool,
     _subscription: Option<ConfigSubscription>,
 }
 
@@ -123,6 +125,7 @@ impl DocumentTopic {
             _subscription: listener.document.config.as_ref().map(listen).transpose()?,
             listener,
             unsent: None,
+            is_provisional: false,
         })
     }
 
@@ -139,10 +142,20 @@ impl DocumentTopic {
             self.unsent = (sent != Some(selected.revision)).then(|| {
                 let mut document = listener.document.read(state);
                 document.text = selected.canary.or(document.text);
+                document.provisional = self.is_provisional;
                 document
             });
             selected.revision
         })
+    }
+
+    /// False for the mappings and metadata that Dubbo generates.
+    pub(super) fn is_config(&self) -> bool {
+        self.listener
+            .document
+            .config
+            .as_ref()
+            .is_some_and(|id| !id.is_generated())
     }
 
     /// The latest reading.

@@ -115,6 +115,7 @@ impl Document {
             path: self.path.to_string(),
             version: version.unwrap_or(ABSENT),
             text,
+            provisional: false,
         }
     }
 

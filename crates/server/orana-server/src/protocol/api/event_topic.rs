@@ -154,6 +154,14 @@ impl Topic {
         }
     }
 
+    /// The document, if it is a config of which the client has no version yet.
+    pub(super) fn unread_config(&mut self) -> Option<&mut DocumentTopic> {
+        match &mut self.source {
+            TopicSource::Document(document) if self.sent.is_none() && document.is_config() => Some(document),
+            _ => None,
+        }
+    }
+
     /// The directory of a list of instances.
     pub(super) fn directory(&self) -> Option<&ServiceDirectory> {
         match &self.source {

@@ -178,6 +178,13 @@ pub(super) async fn watch_revisions(
             document.record_rejection(*revision, rejected);
         }
     }
+    // A client without a revision can still have a newer version on its disk.
+    let unread = Vec::from_iter(stream.topics.iter_mut().filter_map(Topic::unread_config));
+    if !unread.is_empty() && !stream.server.catalog().confirm_current().await {
+        for config in unread {
+            config.is_provisional = true;
+        }
+    }
     // A rollback lowers the revision, so the client's revisions do not show whether this member has missed one.
     let mut documents = stream.topics.iter().filter_map(Topic::document);
     if documents.any(DocumentTopic::gets_canary) {

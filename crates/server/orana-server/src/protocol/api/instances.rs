@@ -194,8 +194,10 @@ pub(super) async fn deregister(
     responses((status = 200, description = "The members.", body = HttpMemberList)),
 )]
 pub(super) async fn list_members(server: InstanceServer) -> Json<HttpMemberList> {
+    let member = server.member();
     Json(HttpMemberList {
-        members: member_addresses::addresses(server.member(), AdvertisedPort::Api),
+        members: member_addresses::addresses(member, AdvertisedPort::Api),
+        cluster: (!member.has_lost_quorum()).then(|| member.cluster_id().to_string()),
     })
 }
 

@@ -159,9 +159,26 @@ impl Generator<'_> {
             "integer" | "number" => self.subject.number(name).into(),
             "array" => (0..random(0..3)).map(|_| self.value(name, &schema["items"])).collect(),
             "object" if name == "metadata" => self.subject.metadata(),
+            "object" if schema["additionalProperties"].is_object() => self.map(name, &schema["additionalProperties"]),
             "object" => self.object(schema),
             _ => json!(self.subject.text(name).unwrap_or_default()),
         }
+    }
+
+    /// The schema of a map does not say what its keys are.
+    fn map(&self, name: &str, value_schema: &Value) -> Value {
+        let word = match name {
+            "BODY" => "topics",
+            "renames" => "config",
+            _ => "name",
+        };
+        let entry = |_| {
+            (
+                self.subject.text(word).unwrap_or_default(),
+                self.value(word, value_schema),
+            )
+        };
+        Value::Object((0..random(1..3)).map(entry).collect())
     }
 
     fn object(&self, schema: &Value) -> Value {
@@ -195,6 +212,18 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn a_map_gets_entries() {
+        let words = vocabulary();
+        let generator = Generator {
+            openapi: &Value::Null,
+            subject: &words.subject(),
+        };
+        let schema = json!({"type": "object", "additionalProperties": {"type": "integer"}});
+        let body = generator.value("BODY", &schema);
+        assert!(body.as_object().unwrap().values().any(Value::is_number), "{body}");
     }
 
     #[test]

@@ -4,7 +4,8 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use orana_wire::zookeeper::request::{
-    AddWatchRequest, CreateRequest, PathAndVersion, PathAndWatch, SetAclRequest, SetDataRequest,
+    AddWatchRequest, CheckWatchesRequest, CreateRequest, PathAndVersion, PathAndWatch, SetAclRequest, SetDataRequest,
+    SetWatches2Request, SetWatchesRequest,
 };
 use orana_wire::zookeeper::{Acl, ClientRequest, MultiOp};
 use serde_json::json;
@@ -16,6 +17,9 @@ use crate::os::random::random;
 /// How long the account waits for the events of a watch.
 const WATCH_TIME: Duration = Duration::from_secs(1);
 const PERSISTENT_RECURSIVE: i32 = 1;
+const PERSISTENT_WITH_TTL: i32 = 5;
+const ANY_WATCH: i32 = 3;
+const CHOICES: u64 = 25;
 
 #[derive(Debug)]
 pub(super) struct RandomRequest {
@@ -33,7 +37,7 @@ impl RandomRequest {
         RandomRequest {
             path: subject.path(),
             data: instance.to_string(),
-            choice: random(0..16),
+            choice: random(0..CHOICES),
             flags: random(0..5) as i32,
         }
     }
@@ -45,7 +49,10 @@ impl RandomRequest {
         };
         let mut events = connection.observe_events();
         let request = self.request();
-        let is_watch = matches!(request, ClientRequest::AddWatch(_));
+        let is_watch = matches!(
+            request,
+            ClientRequest::AddWatch(_) | ClientRequest::SetWatches(_) | ClientRequest::SetWatches2(_)
+        );
         let mut response = format!("{:?}", connection.exchange(&[request]).await);
         if is_watch {
             tokio::time::sleep(WATCH_TIME).await;
@@ -82,6 +89,17 @@ impl RandomRequest {
             flags: self.flags,
             ttl: None,
         };
+        let any_watch = || CheckWatchesRequest {
+            path: path(),
+            kind: ANY_WATCH,
+        };
+        let paths = || Some(vec![path()]);
+        let one_shot = SetWatchesRequest {
+            relative_zxid: 0,
+            data: paths(),
+            exist: paths(),
+            child: paths(),
+        };
         match self.choice {
             0 => ClientRequest::Create(create(Acl::open_unsafe())),
             1 => ClientRequest::Create2(create(only_creator)),
@@ -105,10 +123,51 @@ impl RandomRequest {
             12 => ClientRequest::GetAcl(path()),
             13 => ClientRequest::GetEphemerals(path()),
             14 => ClientRequest::GetAllChildrenNumber(path()),
+            15 => ClientRequest::CreateContainer(create(Acl::open_unsafe())),
+            16 => ClientRequest::CreateTtl(CreateRequest {
+                flags: PERSISTENT_WITH_TTL,
+                ttl: Some(1_000),
+                ..create(Acl::open_unsafe())
+            }),
+            17 => ClientRequest::DeleteContainer(path()),
+            18 => ClientRequest::Check(any_version()),
+            19 => ClientRequest::Sync(path()),
+            20 => ClientRequest::CheckWatches(any_watch()),
+            21 => ClientRequest::RemoveWatches(any_watch()),
+            22 => ClientRequest::SetWatches(one_shot),
+            23 => ClientRequest::SetWatches2(SetWatches2Request {
+                one_shot,
+                persistent: paths(),
+                recursive: paths(),
+            }),
             _ => ClientRequest::AddWatch(AddWatchRequest {
                 path: path(),
                 mode: PERSISTENT_RECURSIVE,
             }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use orana_wire::zookeeper::OpCode::{self, Auth, CloseSession, CreateSession, Ping, Reconfig, Sasl, WhoAmI};
+
+    use super::*;
+    use crate::workload::hostile::vocabulary::tests::vocabulary;
+
+    #[test]
+    fn every_operation_with_a_path_is_sent() {
+        let without_path = [Auth, CloseSession, CreateSession, Ping, Reconfig, Sasl, WhoAmI];
+        let mut request = RandomRequest::new(&vocabulary());
+        let sent = Vec::from_iter((0..CHOICES).map(|choice| {
+            request.choice = choice;
+            request.request().op()
+        }));
+        for op in (-1_000..1_000).filter_map(|number: i32| OpCode::try_from(number).ok()) {
+            assert!(
+                sent.contains(&op) || without_path.contains(&op),
+                "add {op:?} to `RandomRequest`"
+            );
         }
     }
 }

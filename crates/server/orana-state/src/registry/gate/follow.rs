@@ -39,6 +39,8 @@ struct Movement {
     application: String,
     peer_group: String,
     started_at: Option<Timestamp>,
+    /// Whether an existing registration has come from another address.
+    has_moved: bool,
 }
 
 /// The `timestamp` that Dubbo puts into a provider's URL, and into the metadata of an application's instance.
@@ -110,6 +112,24 @@ impl Movement {
             application: application.to_owned(),
             peer_group: peer_group(kind, &name, protocol, change.data()),
             started_at: reported_start(kind, &name, change.data(), is_record),
+            has_moved: false,
+        })
+    }
+
+    /// The arrival of a registration that keeps its name but changes its address. A recreated StatefulSet pod does that
+    /// with its Eureka instance ID.
+    fn of_new_address(command: &Command, change: &TreeChange) -> Option<Movement> {
+        let CommandAction::Register(registration) = &command.action else {
+            return None;
+        };
+        if change.entry.is_touch || !change.path.starts_with(SYSTEM_PREFIX) || registration.key.protocol.is_copy() {
+            return None;
+        }
+        let before = Movement::of_change(change)?;
+        let after = Movement::of_change(&change.clone().with_data(&Some(registration.record[..].into())))?;
+        (before.instance != after.instance).then_some(Movement {
+            has_moved: true,
+            ..after
         })
     }
 
@@ -135,7 +155,7 @@ impl State {
             match change.kind {
                 ChangeKind::Created => arrivals.extend(Movement::of_change(change)),
                 ChangeKind::Deleted => departures.extend(Movement::of_change(change)),
-                ChangeKind::DataSet => {}
+                ChangeKind::DataSet => arrivals.extend(Movement::of_new_address(command, change)),
             }
         }
         // A lost connection makes suspects of instances without changing their nodes.
@@ -195,7 +215,8 @@ impl State {
             return;
         };
         let is_long_running = arrival.started_at.is_some_and(|at| self.at - at > policy.max_wait);
-        if is_long_running || self.has_recently_left(arrival) || self.is_already_registered(arrival) {
+        let is_failover = !arrival.has_moved && self.is_already_registered(arrival);
+        if is_long_running || is_failover || self.has_recently_left(arrival) {
             return;
         }
         let hold = Hold {

@@ -171,6 +171,21 @@ fn a_running_process_is_not_held_when_it_registers_again() {
 }
 
 #[test]
+fn a_registration_that_is_updated_is_a_new_process_only_at_a_new_address() {
+    for (host, expected) in [("running", ""), ("elsewhere", "elsewhere")] {
+        let (mut fixture, [_, lease]) = Fixture::new();
+        let metadata = BTreeMap::from([("version".to_owned(), "2".to_owned())]);
+        fixture.apply(Command::of_server(CommandAction::Register(Registration {
+            key: key("running", lease),
+            kind: InstanceKind::Plain,
+            record: InstanceRecord::new(host, 80, metadata).encode(),
+            owner: RegistrationOwner::Lease(lease),
+        })));
+        assert_eq!(fixture.held(), expected);
+    }
+}
+
+#[test]
 fn a_reported_start_time_tells_a_restart_from_a_reconnect() {
     let (mut fixture, _) = Fixture::new();
     let started_at = fixture.now - Duration::from_hours(2);
@@ -266,4 +281,10 @@ fn old_departures_are_forgotten() {
     fixture.now += RECONNECT_WINDOW * 2;
     fixture.expire(running);
     assert_eq!(fixture.state.records(Area::Departures, &["public"]).count(), 1);
+
+    assert!(fixture.state.expired_departures(fixture.now, 10).is_empty());
+    for removal in fixture.state.expired_departures(fixture.now + RECONNECT_WINDOW * 2, 10) {
+        fixture.apply(Command::of_server(CommandAction::WriteRecord(removal)));
+    }
+    assert_eq!(fixture.state.records(Area::Departures, &["public"]).count(), 0);
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use orana_access::ProtocolKind;
+use orana_api::instances::PROVISIONAL_HEADER;
 use orana_catalog::{Audience, ConfigId, ConfigListener, ListenerSource};
 use orana_member::simulation::{Bug, has_bug};
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
@@ -90,9 +91,19 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
 }
 
 async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
-    if let Err(error) = context.adapter.catalog.prepare_config_read().await {
-        return failure(QUERIED, &error.into());
+    let is_current = match context.adapter.catalog.prepare_config_read().await {
+        Ok(is_current) => is_current,
+        Err(error) => return failure(QUERIED, &error.into()),
+    };
+    let mut response = read_release(context, key, tag);
+    // For Orana's SDK. Nacos clients ignore the headers of a response.
+    if !is_current && let Some(metadata) = &mut response.metadata {
+        metadata.headers.insert(PROVISIONAL_HEADER.to_owned(), true.to_string());
     }
+    response
+}
+
+fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
     let read = |id| Ok(context.adapter.catalog.read_config(&context.caller, &id)?);
     let config = match config_id_of_key(key).and_then(read) {
         Ok(config) => config,

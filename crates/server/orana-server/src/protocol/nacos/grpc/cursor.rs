@@ -7,6 +7,9 @@
 //!          └───────────────────────── acknowledged, rejected or timed out ──────────────┘
 //! ```
 
+use orana_catalog::DeliveryReceipt;
+use orana_core::Timestamp;
+
 /// One version of the list of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ListVersion {
@@ -24,6 +27,9 @@ pub(super) struct Cursor {
     /// The client has acknowledged a list with all changes up to this revision.
     revision: i64,
     stage: Stage,
+    acknowledged_at: Option<Timestamp>,
+    /// When the first push after that acknowledgment was queued.
+    pending_since: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -59,7 +65,8 @@ impl Cursor {
         }
     }
 
-    pub(super) fn note_queued(&mut self) {
+    pub(super) fn note_queued(&mut self, now: Timestamp) {
+        self.pending_since.get_or_insert(now);
         self.stage = Stage::Queued;
     }
 
@@ -70,13 +77,23 @@ impl Cursor {
     }
 
     /// The push in flight was acknowledged, or else refused or not answered in time.
-    pub(super) fn note_outcome(&mut self, is_acknowledged: bool) {
+    pub(super) fn note_outcome(&mut self, is_acknowledged: bool, now: Timestamp) {
         let Stage::Sent(version) = self.stage else { return };
         if is_acknowledged {
             self.content = Some(version.content);
             self.revision = version.revision;
+            self.acknowledged_at = Some(now);
+            self.pending_since = None;
         }
         self.stage = Stage::Idle;
+    }
+
+    pub(super) fn receipt(&self) -> DeliveryReceipt {
+        DeliveryReceipt {
+            version: None,
+            received_at: self.acknowledged_at,
+            pending_since: self.pending_since,
+        }
     }
 
     /// The revision up to which the client has all changes; `None` if it has the present list. `is_fresh` says that the
@@ -101,7 +118,7 @@ mod tests {
     fn holding(version: ListVersion) -> Cursor {
         let mut cursor = Cursor::default();
         cursor.note_sent(version);
-        cursor.note_outcome(true);
+        cursor.note_outcome(true, Timestamp::UNIX_EPOCH);
         cursor
     }
 
@@ -113,7 +130,7 @@ mod tests {
         let mut in_flight = holding(held);
         in_flight.note_sent(version(2, 11));
         let mut timed_out = in_flight;
-        timed_out.note_outcome(false);
+        timed_out.note_outcome(false, Timestamp::UNIX_EPOCH);
         for (case, cursor, latest, expected) in [
             ("new", Cursor::default(), held, false),
             ("activated", activated, held, true),
@@ -137,5 +154,20 @@ mod tests {
             assert_eq!(cursor.revision(Some(latest), is_fresh), expected, "{case}");
         }
         assert_eq!(Cursor::default().revision(None, false), Some(0));
+    }
+
+    #[test]
+    fn a_subscriber_lags_from_the_first_push_that_it_misses() {
+        let mut cursor = holding(version(1, 0));
+        for (second, is_acknowledged, received, pending) in
+            [(20, false, 0, Some(20)), (40, false, 0, Some(20)), (60, true, 60, None)]
+        {
+            let now = Timestamp::from_secs(second);
+            cursor.note_queued(now);
+            cursor.note_sent(version(2, second));
+            cursor.note_outcome(is_acknowledged, now);
+            assert_eq!(cursor.receipt().received_at, Some(Timestamp::from_secs(received)));
+            assert_eq!(cursor.receipt().pending_since, pending.map(Timestamp::from_secs));
+        }
     }
 }

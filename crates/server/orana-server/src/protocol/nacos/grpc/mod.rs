@@ -170,15 +170,18 @@ impl SubscriberSource for NacosGrpcAdapter {
                     let list = SubscriptionTarget::List {
                         directory: directory.clone(),
                         service: Some(topic.id.service.name.clone()),
+                        clusters: topic.id.clusters.clone(),
                     };
                     (list, topic.revision_of(subscription.number, serial))
                 });
+                client.set_receipt(subscription.topic.receipt_of(subscription.number));
             }
             let config_client = connection.config_client(connection.config_tag.lock().clone());
             client.set_reported_host(&config_client.address);
             for (id, subscription) in connection.configs.lock().iter() {
                 let is_behind = || !subscription.is_current(&config_client);
                 client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
+                client.set_receipt(subscription.receipt());
             }
         }
     }

@@ -11,8 +11,9 @@ use std::hash::BuildHasher;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-use orana_member::PushCost;
+use orana_catalog::DeliveryReceipt;
 use orana_member::panic_policy::Mutex;
+use orana_member::{PushCost, wall_time};
 use tokio::sync::Notify;
 use xxhash_rust::xxh3::Xxh3DefaultBuilder;
 
@@ -154,7 +155,7 @@ impl ServiceTopic {
         let mut state = self.state.lock();
         let latest = state.latest_version();
         if let Some((subscriber, latest)) = state.subscribers.get_mut(&number).zip(latest) {
-            subscriber.cursor.note_outcome(is_acknowledged);
+            subscriber.cursor.note_outcome(is_acknowledged, wall_time());
             self.schedule_if_needed(number, &subscriber.cursor, latest);
         }
     }
@@ -172,6 +173,12 @@ impl ServiceTopic {
     pub(super) fn revision_of(&self, number: u64, serial: u64) -> Option<i64> {
         let state = self.state.lock();
         state.revision_of(state.subscribers.get(&number)?, serial)
+    }
+
+    pub(super) fn receipt_of(&self, number: u64) -> DeliveryReceipt {
+        let state = self.state.lock();
+        let subscriber = state.subscribers.get(&number);
+        subscriber.map(|one| one.cursor.receipt()).unwrap_or_default()
     }
 
     /// See [`Cursor::agrees_with`].
@@ -224,7 +231,7 @@ impl TopicState {
         if !subscriber.cursor.needs(latest) {
             return None;
         }
-        subscriber.cursor.note_queued();
+        subscriber.cursor.note_queued(wall_time());
         subscriber.connection.upgrade()
     }
 }

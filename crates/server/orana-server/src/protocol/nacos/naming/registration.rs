@@ -1,6 +1,6 @@
 //! Translates the instances of Nacos clients to registrations.
 
-use orana_catalog::{DEFAULT_CLUSTER, NACOS_WEIGHT_UNIT, NewRegistration, ServiceId};
+use orana_catalog::{DEFAULT_CLUSTER, NACOS_WEIGHT_UNIT, NewRegistration, ServiceId, is_cluster_name};
 use orana_core::{ServiceKey, ServiceUrl, UrlPool};
 use orana_state::{
     ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner, kind_of_metadata, path,
@@ -136,11 +136,6 @@ pub(super) fn belongs_to(service: &ServiceId, registration: &RegistrationKey) ->
         let found = ServiceUrl::service_key_of_node(&registration.name).ok().flatten();
         found.is_some_and(|found| found.version() == wanted.version() && found.group() == wanted.group())
     })
-}
-
-pub(super) fn is_cluster_name(name: &str) -> bool {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
-    (1..=64).contains(&name.len()) && name.chars().all(is_legal)
 }
 
 fn cluster_of(instance: &Instance) -> Result<&str, NamingError> {

@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 
 use orana_catalog::{
-    DEFAULT_CLUSTER, ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ProtectThreshold, ServiceId, listed,
+    ListReader, ListedEntry, Listing, NACOS_WEIGHT_UNIT, ProtectThreshold, ServiceId, cluster_of_zone, listed,
+    selects_cluster,
 };
 use orana_core::Address;
 use orana_wire::nacos::{ListedInstance, ServiceInfoMessage};
-
-use super::registration::is_cluster_name;
 
 /// The polling intervals, in milliseconds, for clients without and with pushes.
 const POLL_MS: u32 = 3000;
@@ -59,13 +58,7 @@ pub(super) struct ServiceList<'s> {
 
 impl InstanceFilter {
     fn accepts(&self, instance: &NamedInstance) -> bool {
-        let mut clusters = self
-            .clusters
-            .split(',')
-            .map(str::trim)
-            .filter(|cluster| !cluster.is_empty());
-        let has_cluster = clusters.clone().next().is_none() || clusters.any(|cluster| cluster == instance.cluster);
-        has_cluster && (!self.healthy_only || instance.healthy)
+        selects_cluster(&self.clusters, &instance.cluster) && (!self.healthy_only || instance.healthy)
     }
 
     /// The cache key of the response for this filter.
@@ -98,11 +91,10 @@ pub(super) fn instances(service: &ServiceId, listing: &Listing) -> Vec<NamedInst
 
 fn name_instance(entry: &ListedEntry<'_>) -> NamedInstance {
     let record = entry.record();
-    let cluster = record.zone.filter(|zone| is_cluster_name(zone));
     NamedInstance {
         ip: record.host,
         port: record.port,
-        cluster: cluster.unwrap_or_else(|| DEFAULT_CLUSTER.to_owned()),
+        cluster: cluster_of_zone(record.zone),
         weight: record.weight / NACOS_WEIGHT_UNIT,
         healthy: entry.is_healthy(),
         enabled: entry.is_enabled(),
@@ -181,7 +173,7 @@ mod tests {
         let instances = healthy.iter().zip(1..).map(|(healthy, port)| NamedInstance {
             ip: "h".into(),
             port,
-            cluster: DEFAULT_CLUSTER.into(),
+            cluster: orana_catalog::DEFAULT_CLUSTER.into(),
             weight: 1.0,
             healthy: *healthy,
             enabled: true,

@@ -1,0 +1,103 @@
+//! Problems and client lists are derived from the data of all teams, and must show a caller only its own part.
+
+use anyhow::{Context, Result, ensure};
+use orana_tests::clients::admin_client::ensure_fields;
+use orana_tests::scenario::eventually;
+use orana_tests::{run_scenario, tier};
+use serde_json::json;
+
+use super::client::{PermissionsClient, create_node, set_list, stranger_only};
+use super::fixture::{PermissionsFixture, TIMEOUT};
+
+const CLOSED: [(&str, &str); 1] = [("anonymous", "none")];
+
+/// Checks that the administrator finds `text` at `path`, and that `other` does not.
+fn ensure_hidden(fixture: &PermissionsFixture, other: &PermissionsClient, path: &str, text: &str) -> Result<()> {
+    eventually(TIMEOUT, || {
+        let complete = fixture.root.api().get(path)?.to_string();
+        ensure!(complete.contains(text), "{path} lacks {text}: {complete}");
+        Ok(())
+    })?;
+    let limited = other.api().get(path)?.to_string();
+    ensure!(!limited.contains(text), "{path} reveals {text}: {limited}");
+    Ok(())
+}
+
+#[tier(basic)]
+fn problems_and_counts_reveal_no_foreign_or_protected_instance() {
+    run_scenario("derived-problems", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let mut root = fixture.root.zookeeper()?;
+        let instance = json!({"name": "bank", "id": "1", "address": "127.7.7.7", "port": 80,
+            "payload": {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
+                "metadata": {"dubbo.metadata.revision": "1"}}});
+        create_node(&mut root, "/services/bank/1", &instance.to_string())?;
+        create_node(&mut root, "/dubbo/cart.Spy/providers", "")?;
+        create_node(&mut root, "/dubbo/mapping/cart.Spy", "bank")?;
+        let consumer = "consumer%3A%2F%2F127.0.9.1%2Fcart.Spy%3Fapplication%3Dcart%26category%3Dconsumers";
+        create_node(&mut root, &format!("/dubbo/cart.Spy/consumers/{consumer}"), "")?;
+        let drain = json!({"address": "127.7.7.7:80", "force": true});
+        fixture.root.api().expect(201, "POST /v1/drains", drain)?;
+
+        let cart = fixture.add_user("cart", "operator", "service:cart*")?;
+        ensure_hidden(&fixture, &cart, "overview", "fault-drained")?;
+        ensure_fields(
+            &cart.api().get("services")?["services"][0],
+            json!({"id": "cart.Spy::", "state": "unknown", "providers": 0, "withdrawn": 0}),
+        )?;
+
+        ensure!(root.call(&set_list("/services/bank", stranger_only()))?.is_ok());
+        ensure_hidden(
+            &fixture,
+            &fixture.add_user("eve", "viewer", "")?,
+            "overview",
+            "fault-drained",
+        )
+    });
+}
+
+#[tier(basic)]
+fn registering_at_the_host_of_a_foreign_client_does_not_reveal_its_label() {
+    run_scenario("derived-labels", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let dev = fixture.add_user("dev", "operator", "namespace:dev")?;
+        for (client, namespace) in [(&fixture.root, "prod"), (&dev, "dev")] {
+            let line = format!("POST /nacos/v1/ns/instance?namespaceId={namespace}&serviceName=a&ip=127.0.0.1&port=80");
+            ensure!(client.http(fixture.ports.nacos).request(&line, "")?.0 == 200);
+        }
+        let poll = "GET /nacos/v1/ns/instance/list?namespaceId=prod&serviceName=a&app=classified&udpPort=5555";
+        fixture.root.http(fixture.ports.nacos).expect(200, poll, "")?;
+        ensure_hidden(&fixture, &dev, "clients", "classified")
+    });
+}
+
+#[tier(basic)]
+fn a_viewer_sees_no_secret_in_the_reason_for_a_rejected_config() {
+    run_scenario("derived-rejections", 0, |scenario| {
+        const PATH: &str = "/dubbo/config/G/pay";
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let viewer = fixture.add_user("eve", "viewer", "")?;
+        let publish = "POST /nacos/v1/cs/configs?group=G&dataId=pay&content=1";
+        fixture.root.http(fixture.ports.nacos).expect(200, publish, "")?;
+        let revision = fixture
+            .root
+            .stream(&format!("/v1/events?topics=document:{PATH}"))?
+            .find_map(|line| line.strip_prefix("id:")?.trim().parse::<i64>().ok())
+            .context("an event")?;
+        let body = json!({format!("document:{PATH}"): {"revision": revision, "rejected": "password=classified"}});
+        let _stream = fixture
+            .root
+            .stream_of("POST /v1/events?application=pay", &body.to_string())?;
+
+        ensure_hidden(&fixture, &viewer, "configs/public/G/pay/listeners", "classified")?;
+        let clients = fixture.root.api().get("clients")?;
+        let mut clients = clients["clients"].as_array().into_iter().flatten();
+        let id = clients.find_map(|one| one["id"].as_str().filter(|_| one["application"] == "pay"));
+        ensure_hidden(
+            &fixture,
+            &viewer,
+            &format!("clients/{}", id.context("a client")?),
+            "classified",
+        )
+    });
+}
