@@ -94,10 +94,10 @@ fn each_wrong_name_is_one_problem_and_optional_names_are_none() {
                 "Open pay.yaml",
                 "Connects from 127.0.0.1",
                 "Version held",
-                "1 config does not exist",
                 "Recent events",
             ],
         )?;
+        ensure_shows(first, "/clients/pay@127.0.1.1", &["not exist and may be optional"])?;
         let healthy = api.command("client get pay@127.0.1.1")?;
         ensure!(
             healthy.contains("hint: `pay-prod.yaml`") && !healthy.contains("problem:"),

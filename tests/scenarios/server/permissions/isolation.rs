@@ -71,7 +71,8 @@ fn a_team_cannot_end_a_drain_that_also_covers_other_namespaces() {
 
         dev.api().expect(403, "DELETE /v1/drains/127.0.9.1", "")?;
         // The hook of its own pod must still work.
-        dev.api().expect(201, "POST /v1/drains", &drain)?;
+        let own = json!({"address": "127.0.9.1:80", "force": true});
+        dev.api().expect(201, "POST /v1/drains", &own)?;
         ensure!(count_listed(&fixture.root, "prod")? == 0);
         Ok(())
     });
