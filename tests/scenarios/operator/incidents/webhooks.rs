@@ -6,7 +6,7 @@ use std::sync::mpsc::{self, Receiver};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
-use orana_api::webhooks::{AddWebhook, ListWebhooks, WebhookFormat};
+use orana_api::webhooks::{AddWebhook, WebhookFormat};
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::scenario::eventually;
@@ -155,21 +155,20 @@ fn a_chat_is_reached_through_a_proxy() {
 fn the_next_leader_reports_the_recovery_and_repeats_nothing() {
     run_scenario("incident-webhook-leader", 0, |scenario| {
         let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
-        let leader = eventually(TIMEOUT, || {
-            cluster.members.roles()?.0.first().copied().context("no leader")
-        })?;
-        let survivor = cluster.ports[(leader + 1) % 3];
-        let operator = ProtocolClients::new(survivor)?;
+        let (followers, leader) = eventually(TIMEOUT, || cluster.members.roles())?;
+        let survivor = cluster.ports[followers[0]];
+        let admin = AdminClient::new(survivor.http).set_up(&cluster.members.server(followers[0]).data())?;
         let receiver = WebhookReceiver::start(0)?;
-        operator.operate(&AddWebhook {
+        let chat = AddWebhook {
             format: WebhookFormat::Slack,
             secret: None,
             ..target("chat", receiver.port)
-        })?;
+        };
+        admin.expect(201, "POST /v1/webhooks", serde_json::to_value(chat)?)?;
         drop(SpringProcess::start(survivor, "ship", "127.0.1.1")?);
         receiver.expect(&["[critical] public: ship has no instances"])?;
         eventually(TIMEOUT, || {
-            ensure!(!operator.operate(&ListWebhooks {})?.webhooks[0].deliveries.is_empty());
+            ensure!(admin.get("webhooks")?["webhooks"][0]["deliveries"][0].is_object());
             Ok(())
         })?;
 
