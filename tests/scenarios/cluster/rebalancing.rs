@@ -43,8 +43,8 @@ fn clients_are_spread_again_after_a_rolling_restart_and_stay_listed() {
         eventually(Duration::from_secs(180), || -> Result<()> {
             fewest_listed = fewest_listed.min(cluster.ports[0].nacos_list("shop")?.len());
             let spread = connections(&cluster)?;
-            // Each client has a connection for instances and one for configurations.
-            ensure!(spread.iter().all(|count| (16..=24).contains(count)), "{spread:?}");
+            // A client that only registers a plain instance has one connection.
+            ensure!(spread.iter().all(|count| (8..=12).contains(count)), "{spread:?}");
             Ok(())
         })?;
         ensure!(

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use orana_api::clients::{ConnectionMatch, GetClient};
 use orana_api::overview::OpenProblemKind;
 use orana_tests::clients::admin_client::{AdminClient, ensure_fields, register_all, registration_path};
-use orana_tests::clients::protocol_clients::ProtocolClients;
+use orana_tests::clients::protocol_clients::{ProtocolClients, eureka_instance};
 use orana_tests::clients::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
@@ -277,6 +277,22 @@ fn a_subscription_to_the_wrong_cluster_is_explained() {
 }
 
 #[tier(basic)]
+fn a_eureka_client_needs_no_subscription_to_find_a_service() {
+    run_scenario("incident-eureka", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let _pay = SpringProcess::start(ports, "pay", "127.0.1.1")?;
+        ProtocolClients::new(ports)?.register_in_eureka(&eureka_instance("cart", 80))?;
+
+        let api = AdminClient::new(ports.http);
+        api.command("explain pay --client cart")?;
+        let output = failure(api.command("explain ship --client cart"));
+        ensure!(output.contains("no instance or config has the name"), "{output}");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn weights_of_operators_reach_the_metadata_of_all_instances() {
     run_scenario("incident-weights", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
@@ -293,18 +309,22 @@ fn weights_of_operators_reach_the_metadata_of_all_instances() {
         };
         ensure!(weights()? == "null".repeat(4));
 
-        let fields = [
-            ("serviceName", "pay"),
-            ("ip", "127.0.1.2"),
-            ("port", "8080"),
-            ("weight", "0.1"),
-        ];
-        ProtocolClients::new(ports)?.nacos("PUT ns/instance", &fields)?;
-        eventually(TIMEOUT, || {
-            let found = weights()?;
-            ensure!(found == r#""100""10""100""10""#, "{found}");
-            Ok(())
-        })?;
+        let written_back = r#"{"weight":"10","orana.weight-is-copy":"true"}"#;
+        for (weight, metadata, expected) in [("0.1", "{}", r#""100""10""#), ("0.2", written_back, r#""100""20""#)] {
+            let fields = [
+                ("serviceName", "pay"),
+                ("ip", "127.0.1.2"),
+                ("port", "8080"),
+                ("weight", weight),
+                ("metadata", metadata),
+            ];
+            ProtocolClients::new(ports)?.nacos("PUT ns/instance", &fields)?;
+            eventually(TIMEOUT, || {
+                let found = weights()?;
+                ensure!(found == expected.repeat(2), "{found}");
+                Ok(())
+            })?;
+        }
         ensure_shows(ports, "/services/pay", &["default load balancer splits calls evenly"])
     });
 }

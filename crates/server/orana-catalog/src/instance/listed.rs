@@ -165,8 +165,12 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
 /// that register this metadata themselves have their own scale, and are left alone.
 fn needs_weight_metadata<'i>(mut instances: impl Iterator<Item = &'i Instance> + Clone) -> bool {
     let has_operator_weight = |instance: &Instance| instance.setting.as_ref().is_some_and(|one| one.weight.is_some());
-    instances.clone().any(has_operator_weight)
-        && !instances.any(|instance| instance.record().metadata.contains_key(WEIGHT_KEY))
+    // An admin tool that edits an instance writes our copy back with the rest of the metadata.
+    let has_own_scale = |instance: &Instance| {
+        let metadata = instance.record().metadata;
+        metadata.contains_key(WEIGHT_KEY) && !metadata.contains_key(COPIED_WEIGHT_KEY)
+    };
+    instances.clone().any(has_operator_weight) && !instances.any(has_own_scale)
 }
 
 /// A client can register one address under any number of ids, and each entry has the metadata of the setting.

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::clients::{ClientUse, UseKind, UseState};
 use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::service_id::ServiceIdParts;
-use orana_api::{Message, message};
+use orana_api::{Message, Protocol, message};
 use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, Snapshot};
 use orana_core::NamespaceId;
 use orana_member::wall_time;
@@ -148,9 +148,12 @@ impl Operations {
                 .flat_map(|process| survey.stale_uses(*process, wall_time()));
             let names = BTreeSet::from_iter(requests.iter().map(|one| (one.request.kind, &one.request.name)));
             let is_stale = stale.any(|row| names.contains(&(row.kind, &row.name)));
-            Ok((requests, is_stale))
+            // A Eureka client downloads all services, and looks up a name without telling the server.
+            let mut connections = processes.iter().flat_map(|process| survey.connections(*process));
+            let may_use_any_service = connections.any(|client| client.protocol() == Protocol::Eureka);
+            Ok((requests, is_stale, may_use_any_service))
         });
-        let (mut requests, is_stale) = find_requests.await?;
+        let (mut requests, is_stale, may_use_any_service) = find_requests.await?;
 
         let snapshot = self.catalog.view(caller).await?;
         let worst = requests.first().filter(|_| request.client.is_some());
@@ -165,7 +168,9 @@ impl Operations {
             verdict.reasons.rotate_left(usize::from(verdict.resolves));
             verdict.resolves = false;
         }
-        if let (Some(client), None) = (&request.client, worst) {
+        if let (Some(client), None) = (&request.client, worst)
+            && (!may_use_any_service || !asked.namespace.is_public() || asked.find_config(&snapshot).is_some())
+        {
             let reason = message!(
                 ExplainClientAbsent,
                 "`{client}` does not subscribe or listen to `{name}`; `orana client get` shows what it asks for",

@@ -163,7 +163,9 @@ public final class NacosMaintainer {
         expect(1, server.batchUpdateInstanceMetadata(shop, List.of(first), Map.of("a", "1", "b", "2")).getUpdated().size());
         expect(1, server.batchDeleteInstanceMetadata(shop, List.of(first), Map.of("a", "1")).getUpdated().size());
         Instance found = server.getInstanceDetail(shop, first);
-        expect(List.of(2.5, false, Map.of("b", "2")), List.of(found.getWeight(), found.isEnabled(), found.getMetadata()));
+        // Orana copies an operator's weight to the metadata, where Spring's weighted load balancer reads it.
+        Map<String, String> metadata = Map.of("b", "2", "weight", "250", "orana.weight-is-copy", "true");
+        expect(List.of(2.5, false, metadata), List.of(found.getWeight(), found.isEnabled(), found.getMetadata()));
 
         first.setHealthy(false);
         expect("ok", server.updateInstanceHealthStatus(shop, first));
