@@ -243,7 +243,7 @@ impl Operations {
                         operations.member_log.record(&member_events, wall_time());
                     }
                     if must_sample {
-                        operations.deliveries.sample(&operations.catalog);
+                        operations.deliveries.sample(&operations.catalog, &operations.member);
                     }
                     if must_flush {
                         operations.event_log.flush();

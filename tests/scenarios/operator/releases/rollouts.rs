@@ -179,6 +179,25 @@ fn a_bad_value_reaches_one_instance_and_is_rolled_back_by_the_next_leader() {
 }
 
 #[tier(basic)]
+fn a_delivery_counts_only_the_listeners_that_got_the_change() {
+    run_scenario("rollout-deliveries", 0, |scenario| {
+        let shop = Shop::start(scenario, 1, 200, &[])?;
+        for (content, options, expected) in [
+            (BETTER, "--rollout", "1 of 1 within"),
+            ("size: 70", "--now", "4 of 4 within"),
+        ] {
+            shop.put(content, options)?;
+            eventually(TIMEOUT, || {
+                let events = shop.cli.command("event list --type config")?;
+                let mut lines = events.lines().filter(|line| line.contains(" within"));
+                ensure_has(lines.next().unwrap_or_default(), &[expected])
+            })?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn a_namespace_policy_makes_put_wait_until_a_good_value_has_reached_all() {
     run_scenario("rollout-good", 0, |scenario| {
         let shop = Shop::start(scenario, 1, 200, &[])?;

@@ -10,7 +10,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use orana_api::timeline::Delivery;
-use orana_catalog::{Catalog, ClientLabel, ConfigId, ServiceId};
+use orana_catalog::{Catalog, ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
+use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_state::{ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
 use serde::{Deserialize, Serialize};
@@ -114,8 +115,22 @@ impl Progress {
     }
 }
 
+/// Whether the change at `revision` wrote the release that this listener gets. A canary keeps its content through a regular
+/// publish, and the other listeners keep theirs through a canary release. Nobody counts for a stopped canary release,
+/// because its audience is no longer known.
+fn is_affected(config: &Config, listener: &ConfigListener, revision: i64) -> bool {
+    let audience = listener
+        .client
+        .as_ref()
+        .and_then(|client| config.release_for(client)?.audience);
+    match audience.and_then(|audience| config.canary_like(audience)) {
+        Some(canary) => canary.changed.0 >= revision,
+        None => config.changed.0 >= revision || (config.current.is_none() && config.canary.is_empty()),
+    }
+}
+
 impl TrackedChange {
-    fn receivers(&self, catalog: &Catalog) -> Vec<Receiver> {
+    fn receivers(&self, catalog: &Catalog, member: &MemberHandle) -> Vec<Receiver> {
         match &self.subject {
             ChangedSubject::Service(id) => {
                 let found = catalog.own_subscribers(std::slice::from_ref(id.directory()));
@@ -128,8 +143,12 @@ impl TrackedChange {
                     .collect()
             }
             ChangedSubject::Config(id) => {
+                let Ok(config) = member.read(|state| Config::read(state, id)) else {
+                    return Vec::new();
+                };
                 let listeners = catalog.own_listeners(id).into_iter();
                 listeners
+                    .filter(|one| is_affected(&config, one, self.revision))
                     .filter_map(|one| Receiver::new(one.is_current, &one.label, one.address))
                     .collect()
             }
@@ -137,8 +156,8 @@ impl TrackedChange {
     }
 
     /// Returns whether the delivery is over.
-    fn sample(&mut self, catalog: &Catalog) -> bool {
-        let receivers = self.receivers(catalog);
+    fn sample(&mut self, catalog: &Catalog, member: &MemberHandle) -> bool {
+        let receivers = self.receivers(catalog, member);
         let now = Instant::now();
         let age = now.saturating_duration_since(self.started_at);
         self.next_sample_at = now + age.min(MAX_SAMPLE_INTERVAL);
@@ -222,7 +241,7 @@ impl DeliveryLog {
     }
 
     /// Samples the changes that are due, and records those whose delivery is over. Blocks.
-    pub(crate) fn sample(&self, catalog: &Catalog) {
+    pub(crate) fn sample(&self, catalog: &Catalog, member: &MemberHandle) {
         let started_at = Instant::now();
         let mut changes = std::mem::take(&mut self.sampler.lock().changes);
         // While the table is full, the queue stays full, so that further changes cost nothing.
@@ -231,7 +250,9 @@ impl DeliveryLog {
         }
         changes.sort_by_key(|change| change.next_sample_at);
         let due = changes.partition_point(|change| change.next_sample_at <= started_at);
-        let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| change.sample(catalog));
+        let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| {
+            change.sample(catalog, member)
+        });
         let records = Vec::from_iter(finished.filter_map(TrackedChange::into_record));
         *self.sampler.lock() = Sampler {
             changes,
