@@ -112,6 +112,20 @@ mod tests {
         Ok(())
     }
 
+    /// With two providers, `ClientConfig::builder()` panics in the program's other libraries.
+    #[test]
+    fn the_sdk_selects_no_crypto_provider_unless_the_program_asks() -> Result<()> {
+        for (features, expected) in [
+            ("full,axum,opentelemetry,reqwest,tonic", "std,tls12"),
+            ("ring", "ring,std,tls12"),
+        ] {
+            let tree = dependency_tree(&["--package=orana", "--edges=normal", "--features", features])?;
+            let line = tree.lines().find(|line| line.starts_with("rustls "));
+            assert_eq!(line.and_then(|line| line.split(' ').nth(2)), Some(expected));
+        }
+        Ok(())
+    }
+
     #[test]
     fn a_program_with_zookeeper_alone_compiles_no_other_client() -> Result<()> {
         let tree = dependency_tree(&[

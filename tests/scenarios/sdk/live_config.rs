@@ -7,6 +7,7 @@ use anyhow::{Context, Result, ensure};
 use orana::config_center::{ConfigCenterError, ConfigCenterErrorKind};
 use orana::{Application, LiveConfig};
 use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::nacos_server::NacosServer;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
@@ -281,6 +282,10 @@ fn a_lagging_member_without_quorum_replaces_neither_a_value_nor_its_snapshot() {
         let addresses = [
             format!("orana://127.0.0.1:{}?backup=127.0.0.1:{}", lagging.http, other.http),
             format!("nacos://127.0.0.1:{}?backup=127.0.0.1:{}", lagging.nacos, other.nacos),
+            format!(
+                "zookeeper://127.0.0.1:{}?backup=127.0.0.1:{}",
+                lagging.zookeeper, other.zookeeper
+            ),
         ];
         let start = |address: &String| -> Result<_> {
             let program = Program::start(address, scenario.dir())?;
@@ -291,6 +296,20 @@ fn a_lagging_member_without_quorum_replaces_neither_a_value_nor_its_snapshot() {
             Program::start(&addresses[0], scenario.dir())?.publish("size: 60")
         })?;
         let running = addresses.iter().map(start).collect::<Result<Vec<_>>>()?;
+        let data = cluster.members.server(0).data();
+        let admin = eventually(TIMEOUT, || AdminClient::new(other.http).set_up(&data))?;
+        let account = admin.expect(
+            201,
+            "POST /v1/service-accounts",
+            json!({"name": "shop", "role": "client"}),
+        )?;
+        let token = account["token"].as_str().context("no token")?;
+        let with_new_token = addresses
+            .each_ref()
+            .map(|address| address.replace("://", &format!("://shop:{token}@")));
+        for address in &with_new_token {
+            eventually(TIMEOUT, || start(address))?;
+        }
 
         cluster.members.kill(&[0, 1])?;
         cluster.members.restart(&[2])?;
@@ -306,14 +325,28 @@ fn a_lagging_member_without_quorum_replaces_neither_a_value_nor_its_snapshot() {
                 Ok((settings, program))
             })?);
         }
+        for address in &with_new_token {
+            // As behind a load balancer. An unreachable backup would count as an outage by itself.
+            let (only_lagging, _) = address.split_once('?').context("no backup")?;
+            let (settings, program) = start(&only_lagging.to_owned())?;
+            ensure!(settings.current().size == 60 && settings.error().is_some(), "{address}");
+            restarted.push((settings, program));
+        }
         for (settings, _) in &running {
             wait_for_size(settings, 60)?;
         }
 
         cluster.members.restart(&[0, 1])?;
-        restarted
-            .iter()
-            .try_for_each(|(settings, _)| wait_for_size(settings, 60))
+        for (settings, _) in &restarted {
+            wait_for_size(settings, 60)?;
+        }
+        for address in &with_new_token {
+            let wrong_token = address.replace('@', "0@");
+            eventually(TIMEOUT, || {
+                Program::start(&wrong_token, scenario.dir())?.load_fails(ConfigCenterErrorKind::Forbidden)
+            })?;
+        }
+        Ok(())
     });
 }
 
@@ -347,6 +380,12 @@ fn a_rejected_config_is_shown_to_operators_and_rolls_back() {
         put("size: 5O", "--now")?;
         let reason = "rejected `shop.yaml`: key `size` (line 1): expected u32";
         wait_for_output("client get shop@10.0.0.1", reason)?;
+        eventually(TIMEOUT, || {
+            let port = cluster.ports[followers[0]].http;
+            let (_, page) = http::request(port, "GET", "/clients/shop@10.0.0.1", "", "")?;
+            ensure!(page.contains("expected u32"), "{page}");
+            Ok(())
+        })?;
         cluster.members.kill(&[leader])?;
         wait_for_output("client get shop@10.0.0.1", reason)?;
         eventually(TIMEOUT, || put("size: 50", "--now"))?;

@@ -54,20 +54,43 @@ fn both_kinds_of_services_survive_the_outages_of_eureka() {
 #[tier(basic)]
 fn a_caller_that_reconnects_does_not_retain_a_drained_instance() {
     run_scenario("sdk-outages-drain", 0, |scenario| {
-        let registry = Registry::start(scenario, "orana", "drain")?;
-        let provider = Provider::start(&registry.address(""))?;
-        let (proxy, proxied) = registry.proxied_address()?;
-        let caller = Caller::start(&format!("{proxied}&recovery-grace=600000"))?;
-        caller.wait_for(&provider)?;
-
-        proxy.cut();
-        AdminClient::new(registry.port()).command("drain 127.0.0.1 --force")?;
-        proxy.restore();
-
-        eventually(TIMEOUT, || {
-            ensure!(caller.call_dubbo().is_err() && caller.call_http().is_err());
-            Ok(())
+        // A drain waits for reconnecting clients, so the protocols run side by side.
+        thread::scope(|scope| {
+            let mut runs = Vec::new();
+            for scheme in ["orana", "nacos", "zookeeper", "eureka", "dubbo"] {
+                let registry = Registry::start(scenario, scheme, scheme)?;
+                runs.push(scope.spawn(move || drain_around_a_reconnect(&registry).context(scheme)));
+            }
+            runs.into_iter().try_for_each(|run| run.join().ok().context("a panic")?)
         })
+    });
+}
+
+#[tier(interop)]
+fn a_member_without_quorum_treats_an_unknown_token_as_an_outage() {
+    run_scenario("sdk-outages-token", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let ports = cluster.ports[0];
+        let expect = |starts: bool| {
+            for (scheme, port) in [
+                ("orana", ports.http),
+                ("nacos", ports.nacos),
+                ("zookeeper", ports.zookeeper),
+                ("eureka", ports.eureka),
+            ] {
+                let login = "username=web&password=orana_web_unknown";
+                let address = format!("{scheme}://127.0.0.1:{port}?{login}&check=false&file-cache=false");
+                eventually(TIMEOUT, || {
+                    let error = Caller::start(&address).err();
+                    ensure!(error.is_none() == starts, "{scheme}: {error:?}");
+                    Ok(())
+                })?;
+            }
+            anyhow::Ok(())
+        };
+        expect(false)?;
+        cluster.members.kill(&[1, 2])?;
+        expect(true)
     });
 }
 
@@ -96,6 +119,47 @@ fn run_table(scheme: &'static str) {
         }
         Ok(())
     });
+}
+
+/// One provider is drained while the caller is disconnected, and the other one after it has reconnected.
+fn drain_around_a_reconnect(registry: &Registry) -> Result<()> {
+    // `dubbo://` has no plain services.
+    let has_plain_services = registry.scheme != "dubbo";
+    let (proxy, proxied) = registry.proxied_address()?;
+    let address = match has_plain_services {
+        true => registry.address(""),
+        false => format!("orana://127.0.0.1:{}?file-cache=false", registry.cluster.ports[0].http),
+    };
+    let providers = [Provider::start(&address)?, Provider::start(&address)?];
+    let caller = Caller::start(&format!("{proxied}&recovery-grace=600000"))?;
+    for provider in &providers {
+        caller.wait_for_call(Caller::call_dubbo, provider)?;
+        if has_plain_services {
+            caller.wait_for_call(Caller::call_http, provider)?;
+        }
+    }
+    let admin = AdminClient::new(registry.cluster.ports[0].http);
+    let wait_for_connection = |expected: bool| {
+        eventually(TIMEOUT, || {
+            let status = caller.app.status();
+            ensure!(status.is_connected() == expected, "{status:?}");
+            Ok(())
+        })
+    };
+
+    proxy.cut();
+    wait_for_connection(false)?;
+    for port in [providers[0].port, providers[0].dubbo.address().port()] {
+        admin.command(&format!("drain 127.0.0.1:{port} --force"))?;
+    }
+    proxy.restore();
+    wait_for_connection(true)?;
+    let printed = admin.command("drain 127.0.0.1 --force --wait")?;
+
+    ensure!(printed.contains("safe to stop"), "{printed}");
+    let calls = [caller.call_dubbo(), caller.call_http()];
+    ensure!(calls.iter().all(Result::is_err), "{calls:?}");
+    Ok(())
 }
 
 fn start_during_an_outage(registry: &mut Registry) -> Result<()> {
@@ -176,7 +240,11 @@ impl Registry {
         let directory = scenario.dir().join(name.replace(' ', "-"));
         fs::create_dir_all(&directory)?;
         Ok(Registry {
-            cluster: ProtocolCluster::start(scenario, 1, &[("lost-connection-grace", "1s")])?,
+            cluster: ProtocolCluster::start(
+                scenario,
+                1,
+                &[("lost-connection-grace", "1s"), ("drain-apply-other", "5s")],
+            )?,
             scheme,
             cache_file: directory.join("cache"),
         })
@@ -188,6 +256,7 @@ impl Registry {
             "orana" => ports.http,
             "nacos" => ports.nacos,
             "eureka" => ports.eureka,
+            "dubbo" => ports.dubbo,
             _ => ports.zookeeper,
         }
     }
@@ -199,7 +268,7 @@ impl Registry {
     fn address_at(&self, port: u16, parameters: &str) -> String {
         let intervals = match self.scheme {
             "eureka" => "&registry-fetch-interval=200&lease-renewal-interval=1000",
-            "nacos" => "",
+            "nacos" | "dubbo" => "",
             _ => "&session=2000",
         };
         let (scheme, file) = (self.scheme, self.cache_file.display());
@@ -235,7 +304,7 @@ impl Shop for AtPort {
 struct Provider {
     port: u16,
     applications: [Application; 2],
-    _dubbo: orana::Provider,
+    dubbo: orana::Provider,
     _runtime: Runtime,
 }
 
@@ -265,7 +334,7 @@ impl Provider {
         Ok(Provider {
             port,
             applications: [web, rpc],
-            _dubbo: dubbo,
+            dubbo,
             _runtime: runtime,
         })
     }
@@ -309,13 +378,15 @@ impl Caller {
     }
 
     fn wait_for(&self, provider: &Provider) -> Result<()> {
-        for call in [Caller::call_dubbo, Caller::call_http] {
-            eventually(TIMEOUT, || {
-                ensure!(call(self)? == provider.port, "another provider has answered");
-                Ok(())
-            })?;
-        }
-        Ok(())
+        self.wait_for_call(Caller::call_dubbo, provider)?;
+        self.wait_for_call(Caller::call_http, provider)
+    }
+
+    fn wait_for_call(&self, call: fn(&Caller) -> Result<u16>, provider: &Provider) -> Result<()> {
+        eventually(TIMEOUT, || {
+            ensure!(call(self)? == provider.port, "another provider has answered");
+            Ok(())
+        })
     }
 
     /// Runs once, and stops.

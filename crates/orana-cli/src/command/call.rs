@@ -191,7 +191,7 @@ impl CallCommand {
             Err(error) => {
                 let (code, provider) = (error.code(), error.address().map(str::to_owned));
                 let mut failure = CallFailure::of(error);
-                if let Some(source) = source.filter(|_| code == ErrorCode::Forbidden)
+                if let Some(source) = source.filter(|_| code == ErrorCode::NoProvider)
                     && let Some(hint) = source.suggest(&self.consumer.service()).await
                 {
                     failure.message = format!("{}; {hint}", failure.message);

@@ -389,8 +389,8 @@ pub(crate) fn failure_kind(error: &orana::Error) -> FailureKind {
         // The provider was reached but rejected the call.
         _ if rejected_by_provider(error) => FailureKind::Failed,
         ErrorCode::Network | ErrorCode::Registry => FailureKind::Unreachable,
-        ErrorCode::Forbidden | ErrorCode::NoInvokerAfterFilter | ErrorCode::MethodNotFound => FailureKind::NotFound,
-        ErrorCode::Authorization => FailureKind::Forbidden,
+        ErrorCode::NoProvider | ErrorCode::NoInvokerAfterFilter | ErrorCode::MethodNotFound => FailureKind::NotFound,
+        ErrorCode::Forbidden | ErrorCode::Authorization => FailureKind::Forbidden,
         ErrorCode::Validation => FailureKind::Usage,
         _ => FailureKind::Failed,
     }

@@ -98,8 +98,8 @@ impl Registry {
     /// `register=false`.
     ///
     /// # Errors
-    /// - With `check` in the settings and in the URL: the registry is unreachable, rejects the query or
-    ///   fails, and there is no cached result.
+    /// - With `check` in the settings and in the URL: the registry rejects the query, or it is unreachable or
+    ///   fails and there is no cached result.
     /// - Always: [`RegistryErrorKind::Closed`] and [`RegistryErrorKind::Invalid`].
     pub async fn subscribe(&self, url: &ServiceUrl) -> Result<Subscription, RegistryError> {
         self.subscribe_with(url, None).await
@@ -132,36 +132,43 @@ impl Registry {
             notifications: watch.value.subscribe(),
             guard: Arc::new(guard),
             _registration: registration.map(Arc::new),
+            rejection: None,
         };
-        self.wait_for_lists(url, &watch).await?;
+        subscription.rejection = self.wait_for_lists(url, &watch).await?;
         subscription.notifications.mark_unchanged();
         Ok(subscription)
     }
 
-    /// Waits until a subscription has its first lists, or until it can go on without them.
-    async fn wait_for_lists(&self, url: &ServiceUrl, watch: &SubscriptionItem) -> Result<(), RegistryError> {
+    /// Waits until a subscription has its first lists, or until it can go on without them. Returns the error if it
+    /// goes on although the registry has rejected it.
+    async fn wait_for_lists(
+        &self,
+        url: &ServiceUrl,
+        watch: &SubscriptionItem,
+    ) -> Result<Option<RegistryError>, RegistryError> {
         let shared = &self.0.shared;
         let start = Instant::now();
         let quick = shared.wait(watch.progress.subscribe(), shared.unchecked_deadline(), false);
-        let Err(mut error) = quick.await else { return Ok(()) };
+        let Err(mut error) = quick.await else { return Ok(None) };
         if watch.value.known().is_some() {
-            return Ok(());
+            return Ok(None);
         }
-        if let Some(snapshot) = shared.load_cached(&watch.key, url).await {
+        let is_rejected = error.kind() == RegistryErrorKind::Rejected;
+        if !is_rejected && let Some(snapshot) = shared.load_cached(&watch.key, url).await {
             watch.value.restore(snapshot, Instant::now(), &shared.policy.pool);
-            return Ok(());
+            return Ok(None);
         }
         let checked = shared.policy.settings.check && url.flag_or("check", true);
         if checked {
             let until = start + shared.policy.settings.timeout;
             match shared.wait(watch.progress.subscribe(), until, true).await {
-                Ok(()) => return Ok(()),
+                Ok(()) => return Ok(None),
                 Err(last) => error = last,
             }
         }
         match checked || error.kind() == RegistryErrorKind::Invalid {
             true => Err(error.with_path(Arc::clone(watch.key.interface()))),
-            false => Ok(()),
+            false => Ok(is_rejected.then_some(error)),
         }
     }
 

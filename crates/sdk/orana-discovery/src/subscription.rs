@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use crate::error::RegistryError;
 use crate::notification::{Freshness, Notification};
 use crate::policy_state::WatchGuard;
 use crate::registration::Registration;
@@ -17,9 +18,20 @@ pub struct Subscription {
     pub(crate) guard: Arc<WatchGuard<RegistryPolicy>>,
     /// Makes the consumer visible in the registry.
     pub(crate) _registration: Option<Arc<Registration>>,
+    /// Set if the registry has rejected the first attempt. The subscription is still retried.
+    pub(crate) rejection: Option<RegistryError>,
 }
 
 impl Subscription {
+    /// Checks the new subscriptions of one consumer in all of its registries.
+    ///
+    /// # Errors
+    /// All registries have rejected the consumer. That is an answer and not an outage, so `check=false` does not hide it.
+    pub fn check_any_allowed<'s>(subscriptions: impl Iterator<Item = &'s Subscription>) -> Result<(), RegistryError> {
+        let rejections: Option<Vec<_>> = subscriptions.map(|one| one.rejection.clone()).collect();
+        rejections.into_iter().flatten().next().map_or(Ok(()), Err)
+    }
+
     /// The current notification.
     pub fn current(&self) -> Arc<Notification> {
         Arc::clone(&self.notifications.borrow())

@@ -71,7 +71,7 @@ impl CallOutcome {
             RpcErrorCode::LimitExceeded => CallOutcome::Limit,
             RpcErrorCode::Network => CallOutcome::Network,
             RpcErrorCode::Serialization => CallOutcome::Codec,
-            RpcErrorCode::Forbidden => CallOutcome::Unavailable,
+            RpcErrorCode::Forbidden | RpcErrorCode::NoProvider => CallOutcome::Unavailable,
             RpcErrorCode::MethodNotFound | RpcErrorCode::Validation | RpcErrorCode::Authorization => {
                 CallOutcome::Refused
             }
@@ -118,6 +118,7 @@ mod tests {
             Refused,
             Refused,
             Refused,
+            Unavailable,
         ];
         assert_eq!(kinds, expected);
         assert_eq!(CallOutcome::from_result(&Ok(RpcReply::null())), Success);

@@ -71,7 +71,7 @@ impl<'a> Picker<'a> {
     /// anyway, since only a call shows whether a provider is back.
     ///
     /// # Errors
-    /// [`RpcErrorCode::Forbidden`] if the registry lists no provider;
+    /// [`RpcErrorCode::NoProvider`] if the registry lists no provider;
     /// [`RpcErrorCode::Network`] if no connection to any of them could be opened;
     /// [`RpcErrorCode::NoInvokerAfterFilter`] if rules or settings leave none.
     pub fn pick(&self, invocation: &Invocation, tried: &[Arc<Endpoint>]) -> Result<PickedEndpoint, RpcError> {

@@ -540,6 +540,21 @@ pub(crate) fn namespace_of(address: &ServiceUrl) -> Option<&str> {
     matches!(address.protocol(), Some("nacos" | "orana")).then(|| given.unwrap_or("public"))
 }
 
+/// A registry with its namespace and group, as far as the product has them. `default_root` is for ZooKeeper.
+pub(crate) fn describe_scope(registry: &ServiceUrl, default_root: &str) -> String {
+    let scheme = registry.protocol().unwrap_or_default();
+    let group = registry.parameter("group").filter(|group| !group.is_empty());
+    let place = match (scheme, namespace_of(registry)) {
+        (_, Some(namespace)) => format!(
+            "namespace `{namespace}`, group `{}` of ",
+            group.unwrap_or("DEFAULT_GROUP")
+        ),
+        ("zookeeper", _) => format!("`/{}` of ", group.unwrap_or(default_root).trim_matches('/')),
+        _ => String::new(),
+    };
+    format!("{place}{scheme}://{}", registry.address())
+}
+
 fn no_registry(service: &str) -> SetupError {
     SetupError::invalid("the application has no registry; add one with `registry`").with_subject(service)
 }

@@ -400,13 +400,13 @@ impl<C> ReferenceBuilder<C> {
         Ok(Reference::new(state, self.consumer.application.name()))
     }
 
-    fn directory(&self, url: &ServiceUrl, origin: &str) -> Arc<Directory> {
+    fn directory(&self, url: &ServiceUrl, origin: &str) -> Directory {
         let connector = Arc::clone(&self.consumer.connector);
         let options = DirectoryOptions {
             filters: self.consumer.application.filters(),
             ..DirectoryOptions::default()
         };
-        Arc::new(Directory::new(url.clone(), origin, connector, options))
+        Directory::new(url.clone(), origin, connector, options)
     }
 
     /// Creates the invoker that selects among the endpoints of `directory` as `url` demands.

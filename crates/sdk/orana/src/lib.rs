@@ -68,6 +68,7 @@
 //! | `axum` | `Application::serve`, for axum routers and tonic servers |
 //! | `tonic` | the module `grpc`: code that tonic has generated, exported and called through a registry |
 //! | `protobuf-json` | calls of protobuf methods with JSON over HTTP |
+//! | `ring` | a crypto provider for TLS; without it, the program has to install rustls's default provider |
 //! | `opentelemetry` | `Application::export_traces` |
 //!
 //! The protocols `dubbo://` and `tri://` need no feature.

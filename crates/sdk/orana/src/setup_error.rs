@@ -53,7 +53,7 @@ impl SetupError {
             SetupErrorKind::Invalid => RpcErrorCode::Validation,
             SetupErrorKind::Registry => RpcErrorCode::Registry,
             SetupErrorKind::Listen => RpcErrorCode::Network,
-            SetupErrorKind::NoProvider => RpcErrorCode::Forbidden,
+            SetupErrorKind::NoProvider => RpcErrorCode::NoProvider,
             SetupErrorKind::System => RpcErrorCode::Unknown,
         };
         SetupError::from_rpc_error(kind, RpcError::new(code, message))

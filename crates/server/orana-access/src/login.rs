@@ -232,7 +232,14 @@ impl AccessControl {
         let event = || AuditEvent::LoginFailed {
             account: self.user(name).map(|_| name.to_owned()),
         };
-        self.anonymous(origin).reject_with(denial, event)
+        let denial = self.anonymous(origin).reject_with(denial, event);
+        // Clients take wrong credentials as final: they stop trying, and discard their config snapshots.
+        if denial == AccessDenied::WrongCredentials && self.member.has_other_members() && !self.member.has_quorum() {
+            let reason =
+                "the credentials are invalid, expired, or newer than the data of this member, which has no quorum";
+            return AccessDenied::Unavailable(reason.to_owned());
+        }
+        denial
     }
 
     pub(crate) fn admit(&self, attempt: &LoginAttempt) -> Result<(), AccessDenied> {

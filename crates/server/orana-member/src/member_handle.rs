@@ -166,6 +166,11 @@ impl MemberHandle {
         hello.cluster.unwrap_or(ClusterId(hello.member.0))
     }
 
+    /// The cluster ID by which the SDK learns that no data was lost. `None` without quorum, when lists may be incomplete.
+    pub fn cluster_id_for_clients(&self) -> Option<String> {
+        (!self.has_lost_quorum()).then(|| self.cluster_id().to_string())
+    }
+
     /// Whether a quorum is connected, as far as this member knows.
     pub fn has_quorum(&self) -> bool {
         self.local.cluster.has_quorum()

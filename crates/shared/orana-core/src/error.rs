@@ -22,7 +22,7 @@ pub enum RpcErrorCode {
     Timeout,
     /// 3: the service threw an exception, which the method `exception` of the error returns.
     Business,
-    /// 4: the registry lists no provider, or none whose registration can be read.
+    /// 4: the provider responded with the gRPC status `PERMISSION_DENIED`.
     Forbidden,
     /// 5: a value could not be encoded or decoded.
     Serialization,
@@ -42,6 +42,8 @@ pub enum RpcErrorCode {
     Validation,
     /// 13: the caller is not authorized.
     Authorization,
+    /// 4: the registry lists no provider, or none whose registration can be read. Java has no separate number for it.
+    NoProvider,
 }
 
 /// The class and the message of an exception that a service has thrown.
@@ -77,8 +79,8 @@ struct RpcErrorDetails {
 }
 
 impl RpcErrorCode {
-    /// All codes, sorted by number.
-    pub const ALL: [RpcErrorCode; 14] = [
+    /// All codes: those of Java, sorted by number, and then `NoProvider`.
+    pub const ALL: [RpcErrorCode; 15] = [
         RpcErrorCode::Unknown,
         RpcErrorCode::Network,
         RpcErrorCode::Timeout,
@@ -93,11 +95,15 @@ impl RpcErrorCode {
         RpcErrorCode::MethodNotFound,
         RpcErrorCode::Validation,
         RpcErrorCode::Authorization,
+        RpcErrorCode::NoProvider,
     ];
 
     /// The number in `RpcException.getCode()`.
     pub fn number(self) -> u8 {
-        self as u8
+        match self {
+            RpcErrorCode::NoProvider => RpcErrorCode::Forbidden as u8,
+            code => code as u8,
+        }
     }
 
     /// A short name for log messages.
@@ -117,6 +123,7 @@ impl RpcErrorCode {
             RpcErrorCode::MethodNotFound => "method-not-found",
             RpcErrorCode::Validation => "validation",
             RpcErrorCode::Authorization => "authorization",
+            RpcErrorCode::NoProvider => "no-provider",
         }
     }
 }
@@ -315,10 +322,9 @@ mod tests {
     use crate::key::ServiceKey;
 
     #[test]
-    fn codes_are_sorted_by_number() {
-        for (number, code) in RpcErrorCode::ALL.into_iter().enumerate() {
-            assert_eq!(usize::from(code.number()), number);
-        }
+    fn codes_have_the_numbers_of_java() {
+        let numbers = RpcErrorCode::ALL.map(RpcErrorCode::number);
+        assert_eq!(numbers, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 4]);
     }
 
     #[test]

@@ -60,7 +60,7 @@ impl GrpcStatus {
     pub(crate) fn of_error_code(code: RpcErrorCode) -> GrpcStatus {
         match code {
             RpcErrorCode::Timeout | RpcErrorCode::TimeoutTerminate => GrpcStatus::DEADLINE_EXCEEDED,
-            RpcErrorCode::Forbidden => GrpcStatus::PERMISSION_DENIED,
+            RpcErrorCode::Forbidden | RpcErrorCode::NoProvider => GrpcStatus::PERMISSION_DENIED,
             RpcErrorCode::Authorization => GrpcStatus::UNAUTHENTICATED,
             RpcErrorCode::LimitExceeded | RpcErrorCode::Network | RpcErrorCode::NoInvokerAfterFilter => {
                 GrpcStatus::UNAVAILABLE
@@ -103,6 +103,7 @@ mod tests {
         let status = |code| RpcError::new(code, "").status().0;
         assert_eq!(status(RpcErrorCode::Timeout), 4);
         assert_eq!(status(RpcErrorCode::Forbidden), 7);
+        assert_eq!(status(RpcErrorCode::NoProvider), 7);
         assert_eq!(status(RpcErrorCode::MethodNotFound), 5);
         assert_eq!(status(RpcErrorCode::LimitExceeded), 14);
         assert_eq!(status(RpcErrorCode::Business), 2);

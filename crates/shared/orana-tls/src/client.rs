@@ -88,10 +88,10 @@ impl TlsClient {
         Ok(TlsClient(Arc::new(trusting(ca_certificates)?.with_no_client_auth())))
     }
 
-    /// A client that trusts no server, for a library that needs a configuration even for plain text.
+    /// A client that trusts no server.
     ///
     /// # Errors
-    /// [`TlsError::Client`] if the cryptography supports no version of TLS.
+    /// If there is no crypto provider, or it supports no version of TLS.
     pub fn without_ca_certificates() -> Result<TlsClient, TlsError> {
         let config = trusting(RootCertStore::empty())?.with_no_client_auth();
         Ok(TlsClient(Arc::new(config)))
@@ -123,7 +123,7 @@ impl TlsClient {
 }
 
 fn trusting(ca_certificates: RootCertStore) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, TlsError> {
-    let builder = ClientConfig::builder_with_provider(crypto_provider())
+    let builder = ClientConfig::builder_with_provider(crypto_provider()?)
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError::Client(error.to_string()))?;
     Ok(builder.with_root_certificates(ca_certificates))

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use arc_swap::ArcSwap;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -227,7 +227,7 @@ impl LoadedCertificates {
             &read_certificates(&ca_file)?,
             &read_certificates(&client_ca_file)?,
         );
-        let provider = crypto_provider();
+        let provider = crypto_provider()?;
         let of_ca = |error| TlsError::invalid(&ca_file, error);
         let of_certificate = |error| TlsError::invalid(&certificate_file, error);
 
@@ -272,13 +272,16 @@ impl LoadedCertificates {
     }
 }
 
-/// The implementation of all algorithms.
-#[expect(
-    deprecated,
-    reason = "the provider with post-quantum algorithms needs cmake to build"
-)]
-pub(crate) fn crypto_provider() -> Arc<CryptoProvider> {
-    Arc::new(ring::default_provider())
+/// The provider that the program has installed, or else ring. Installing one here would take that choice from the program.
+pub(crate) fn crypto_provider() -> Result<Arc<CryptoProvider>, TlsError> {
+    let provider = CryptoProvider::get_default().cloned();
+    #[cfg(feature = "ring")]
+    #[expect(
+        deprecated,
+        reason = "the provider with post-quantum algorithms needs cmake to build"
+    )]
+    let provider = provider.or_else(|| Some(Arc::new(rustls::crypto::ring::default_provider())));
+    provider.ok_or(TlsError::NoCryptoProvider)
 }
 
 pub(crate) fn read_ca_certificates(path: &Path) -> Result<RootCertStore, TlsError> {

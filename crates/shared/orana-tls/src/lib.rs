@@ -72,6 +72,12 @@ pub enum TlsError {
         /// Description of the problem.
         reason: String,
     },
+    /// The program has not chosen an implementation of the algorithms.
+    #[error(
+        "TLS needs a crypto provider; enable the `ring` feature of `orana`, or call rustls's \
+         `CryptoProvider::install_default` at the start of `main`"
+    )]
+    NoCryptoProvider,
     /// A client cannot use TLS.
     #[error("{0}")]
     Client(String),

@@ -121,6 +121,11 @@ impl ZooKeeperClient {
 
     // --------------------------------------------------------------------------------------------
 
+    /// Makes the server catch up with the leader before it executes later requests.
+    pub async fn sync(&self, path: &str) -> Result<(), ReplyError> {
+        self.write(&ClientRequest::Sync(Some(path.into()))).await
+    }
+
     /// The stat of a node; `None` if it does not exist.
     pub async fn stat(&self, path: &str) -> Result<Option<Stat>, ReplyError> {
         stat_of(&self.send(&ClientRequest::Exists(read(path, false))).await?)

@@ -176,7 +176,7 @@ async fn describe(greeter: &GreeterClient, name: &str) -> String {
     }
     match error.code() {
         ErrorCode::Timeout | ErrorCode::TimeoutTerminate => "too slow".into(),
-        ErrorCode::Forbidden => "no provider".into(),
+        ErrorCode::NoProvider => "no provider".into(),
         _ => error.to_string(),
     }
 }

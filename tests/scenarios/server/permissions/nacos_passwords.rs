@@ -155,6 +155,8 @@ fn each_wrong_password_counts_as_one_guess() {
         for placement in PLACEMENTS {
             placement.expect_rejection(&fixture, "ann", PASSWORD, "too many failed logins")?;
         }
+        // After a 403, the SDK would discard its config snapshots.
+        nacos.expect(429, "POST /nacos/v1/auth/login?username=ann&password=another", "")?;
         Ok(())
     });
 }

@@ -6,6 +6,7 @@
 #[cfg(any(feature = "orana", feature = "zookeeper"))]
 mod child_list;
 mod connection_status;
+mod data_history;
 mod description;
 #[cfg(feature = "eureka")]
 pub(crate) mod eureka;

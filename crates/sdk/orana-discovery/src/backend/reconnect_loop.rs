@@ -9,6 +9,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::ConnectionStatus;
+use super::data_history::DataHistory;
 use super::server_address::ServerAddress;
 use crate::error::{RegistryError, RegistryErrorKind};
 
@@ -53,6 +54,11 @@ pub(crate) trait SessionProtocol: Send + 'static {
         Duration::from_secs(2)
     }
 
+    /// Where the protocol records the cluster ID of each connection, if Orana can be its server.
+    fn data_history(&self) -> DataHistory {
+        DataHistory::default()
+    }
+
     /// Tries to connect once.
     fn connect(&mut self) -> impl Future<Output = Result<Self::Connection, SessionError>> + Send;
 
@@ -78,6 +84,7 @@ pub(crate) struct SessionHandle<C, R> {
     status: watch::Receiver<ConnectionStatus>,
     session: watch::Receiver<Option<ActiveSession<C, R>>>,
     closing: watch::Sender<bool>,
+    history: DataHistory,
 }
 
 /// Publishes the connection status and the current session.
@@ -121,6 +128,7 @@ impl<C: Clone + Send + Sync + 'static, R: Send + 'static> SessionHandle<C, R> {
             session: session_sender,
             requests: None,
         };
+        let history = protocol.data_history();
         let connection_loop = run(protocol, Arc::clone(&address), publisher, CloseSignal(close_receiver));
         let handle = SessionHandle {
             address,
@@ -128,6 +136,7 @@ impl<C: Clone + Send + Sync + 'static, R: Send + 'static> SessionHandle<C, R> {
             status,
             session,
             closing,
+            history,
         };
         (handle, connection_loop)
     }
@@ -156,6 +165,11 @@ impl<C: Clone + Send + Sync + 'static, R: Send + 'static> SessionHandle<C, R> {
             response.await.map_err(|_| ended())?
         };
         self.with_timeout(action, response).await
+    }
+
+    /// As `RegistryBackend::has_kept_data`.
+    pub(crate) fn has_kept_data(&self, period: Duration) -> bool {
+        self.history.has_kept_data(period, Instant::now())
     }
 
     /// The connection status.
@@ -216,6 +230,13 @@ impl<C, R> SessionPublisher<C, R> {
         self.status.send_replace(ConnectionStatus::Connected { epoch });
     }
 
+    /// The server rejects the client.
+    pub(crate) fn set_rejected(&self, reason: String) {
+        self.session.send_replace(None);
+        let reason = reason.into();
+        self.status.send_replace(ConnectionStatus::Rejected { reason });
+    }
+
     /// The session cannot be used now.
     pub(crate) fn set_disconnected(&self, reason: impl Into<Arc<str>>) {
         self.session.send_replace(None);
@@ -265,9 +286,7 @@ async fn run<P: SessionProtocol>(
         let wait = match error {
             SessionError::Rejected(reason) => {
                 tracing::error!(registry, reason, "the server rejects the client");
-                publisher.session.send_replace(None);
-                let reason = reason.into();
-                publisher.status.send_replace(ConnectionStatus::Rejected { reason });
+                publisher.set_rejected(reason);
                 REJECTED_RETRY_DELAY.min(backoff.next_delay() * REJECTED_DELAY_FACTOR)
             }
             SessionError::Unreachable(reason) => {

@@ -9,7 +9,7 @@ use crate::error::RegistryError;
 
 /// How often a backend rereads a key whose last update was provisional. The server reports only changes, so it would
 /// never confirm content that was up to date after all.
-#[cfg(any(feature = "nacos", feature = "orana"))]
+#[cfg(any(feature = "nacos", feature = "orana", feature = "zookeeper"))]
 pub(crate) const CONFIRM_INTERVAL: std::time::Duration = std::time::Duration::from_secs(5);
 
 /// An update of a key: its content, or an error if the content cannot be used.

@@ -51,7 +51,7 @@ use crate::backend::{BackendEntry, BackendTable, ConnectionStatus};
 use crate::error::RegistryError;
 
 pub use center::{ConfigCenter, ConfigCenterBuilder};
-#[cfg(any(feature = "nacos", feature = "orana"))]
+#[cfg(any(feature = "nacos", feature = "orana", feature = "zookeeper"))]
 pub(crate) use channel::CONFIRM_INTERVAL;
 pub use channel::{ConfigReceiver, ConfigSender, ConfigUpdate};
 pub use factory::ConfigCenterFactory;

@@ -188,6 +188,10 @@ impl InstanceStore for NacosDiscovery {
         })
     }
 
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.naming.has_kept_data(period)
+    }
+
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
         self.naming.connection_status()
     }

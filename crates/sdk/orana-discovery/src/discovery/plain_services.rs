@@ -110,6 +110,7 @@ impl PlainServices {
             Ok::<_, RegistryError>((registry, subscription))
         }));
         let sources = subscribing.await?;
+        Subscription::check_any_allowed(sources.iter().map(|(_, subscription)| subscription))?;
         if !KnownInstances::of(&sources).is_known {
             wait_for_any_list(&sources, subscriber).await?;
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use orana_core::{Category, UrlPool};
 use orana_discovery::cache::CacheFile;
-use orana_discovery::{Freshness, Registry};
+use orana_discovery::{Freshness, Registry, RegistryErrorKind, Subscription};
 use tokio::time::{Instant, sleep};
 
 use crate::fixture::*;
@@ -46,6 +46,28 @@ async fn a_consumer_starts_from_disk_within_a_second_and_is_updated_when_the_reg
     let _two = other.register(&provider(2)).await.unwrap();
     wait_for_ports(&mut subscription, &[2]).await;
     assert_eq!(subscription.freshness(), Freshness::Fresh);
+}
+
+#[tokio::test]
+async fn a_rejected_consumer_keeps_its_list_but_does_not_start_from_disk() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("shop.cache");
+    let start = |more| registry("rejected_with_a_cache", &parameters(&file, more));
+    let (server, running) = start("");
+    let _one = running.register(&provider(1)).await.unwrap();
+    let subscription = running.subscribe(&consumer()).await.unwrap();
+    within(SAVED, "saved", || file.exists()).await;
+
+    server.reject(Some("no permission"));
+
+    let error = start("").1.subscribe(&consumer()).await.err().unwrap();
+    assert_eq!(error.kind(), RegistryErrorKind::Rejected);
+    let unchecked = start("&check=false").1.subscribe(&consumer()).await.unwrap();
+    assert_eq!(unchecked.freshness(), Freshness::NotReady);
+    assert!(Subscription::check_any_allowed([&unchecked].into_iter()).is_err());
+    assert!(Subscription::check_any_allowed([&unchecked, &subscription].into_iter()).is_ok());
+    assert_eq!(ports(&subscription.current()), [1]);
+    assert!(format!("{:?}", running.report()).contains("no permission"));
 }
 
 #[tokio::test]

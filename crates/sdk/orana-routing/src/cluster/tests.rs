@@ -248,7 +248,7 @@ async fn failsafe_returns_null_for_a_failure_but_not_for_an_exception_or_a_missi
     invoker.directory().notify(Arc::new([]));
     invoker.directory().settled().await;
     tokio::time::sleep(Duration::from_millis(1)).await;
-    assert_eq!(say(&invoker).await.unwrap_err().code(), RpcErrorCode::Forbidden);
+    assert_eq!(say(&invoker).await.unwrap_err().code(), RpcErrorCode::NoProvider);
 }
 
 #[tokio::test(start_paused = true)]

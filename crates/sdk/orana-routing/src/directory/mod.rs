@@ -61,6 +61,8 @@ pub struct Directory {
     consumer: ServiceUrl,
     /// The source of the lists, for error messages.
     origin: Box<str>,
+    /// Where providers are looked up, for the error that there are none.
+    scope: Box<str>,
     has_several_groups: bool,
     connector: Arc<dyn Connector>,
     published: Arc<VersionCell>,
@@ -129,6 +131,7 @@ impl Directory {
         Directory {
             has_several_groups: consumer.parameter("group").is_some_and(selects_several_groups),
             origin: origin.into(),
+            scope: origin.into(),
             consumer,
             connector,
             published: cell,
@@ -136,6 +139,13 @@ impl Directory {
             is_settled,
             task: task.abort_handle(),
         }
+    }
+
+    /// Names the namespace and the group of the registry in the error that there is no provider.
+    #[must_use]
+    pub fn with_scope(mut self, scope: &str) -> Directory {
+        self.scope = scope.into();
+        self
     }
 
     /// Creates a directory with a fixed list of providers.
@@ -179,7 +189,7 @@ impl Directory {
     /// Returns the current endpoints.
     ///
     /// # Errors
-    /// [`RpcErrorCode::Forbidden`] if no list has arrived or the registry lists no provider;
+    /// [`RpcErrorCode::NoProvider`] if no list has arrived or the registry lists no provider;
     /// [`RpcErrorCode::NoInvokerAfterFilter`] if no provider is usable; also an error if the directory is destroyed.
     pub fn list(&self) -> Result<EndpointListGuard, RpcError> {
         let version = self.published.load();
@@ -266,7 +276,7 @@ impl Directory {
 
     fn unavailable_error(&self, version: &DirectoryVersion) -> RpcError {
         let update = self.updates.borrow();
-        let origin = &self.origin;
+        let (origin, scope) = (&self.origin, &self.scope);
         let (code, message) = match (version.state, &update.awaited) {
             (DirectoryState::Destroyed, _) => (RpcErrorCode::Unknown, "the reference is closed".to_owned()),
             (DirectoryState::Unusable, _) => (
@@ -278,19 +288,19 @@ impl Directory {
                 ),
             ),
             (DirectoryState::Waiting, _) => (
-                RpcErrorCode::Forbidden,
+                RpcErrorCode::NoProvider,
                 format!(
                     "no provider known: no provider list received from {origin} yet; check that the registry can be reached"
                 ),
             ),
             (DirectoryState::Listed | DirectoryState::Forbidden, Some(awaited)) => (
-                RpcErrorCode::Forbidden,
-                format!("no provider available: none is known at {origin}; {awaited}"),
+                RpcErrorCode::NoProvider,
+                format!("no provider available: none is known in {scope}; {awaited}"),
             ),
             (DirectoryState::Listed | DirectoryState::Forbidden, None) => (
-                RpcErrorCode::Forbidden,
+                RpcErrorCode::NoProvider,
                 format!(
-                    "no provider available: none is registered at {origin}; check that a provider runs with the same interface, \
+                    "no provider available: none is registered in {scope}; check that a provider runs with the same interface, \
                      group and version"
                 ),
             ),

@@ -180,7 +180,7 @@ async fn an_empty_list_forbids_calls_until_the_next_list() {
         directory.notify(empty);
         settle().await;
         let error = directory.list().err().unwrap();
-        assert_eq!(error.code(), RpcErrorCode::Forbidden);
+        assert_eq!(error.code(), RpcErrorCode::NoProvider);
         assert!(error.message().contains("registry:1"), "{error}");
         assert!(net.of("h:1").is_none());
         directory.notify(urls(&["dubbo://h:1/i"]));
@@ -240,7 +240,7 @@ fn invoker_of(directory: &Arc<Directory>, strategy: &str) -> ClusterInvoker {
 /// Successors of the provider `h:1` that cannot be called, each with the code and a part of the error. `h:9` refuses
 /// connections.
 const SUCCESSORS: [(&[&str], RpcErrorCode, &str); 7] = [
-    (&[], RpcErrorCode::Forbidden, "none is registered"),
+    (&[], RpcErrorCode::NoProvider, "none is registered"),
     (&["dubbo://h:9/i"], RpcErrorCode::Network, "h:9: connection refused"),
     (
         &["dubbo://h:2/i?latency=600000"],
@@ -287,7 +287,7 @@ async fn no_strategy_calls_a_removed_address_and_each_cause_has_its_code() {
             assert_eq!(error.code(), code, "{strategy}: {error}");
             assert!(error.message().contains(reason), "{strategy}: {error}");
             let is_unavailable = error.status() == orana_core::GrpcStatus::UNAVAILABLE;
-            assert_eq!(is_unavailable, code != RpcErrorCode::Forbidden, "{error}");
+            assert_eq!(is_unavailable, code != RpcErrorCode::NoProvider, "{error}");
             assert_eq!(invoker.unavailable_error().code(), code, "the error of `check`");
             assert!(!invoker.is_available());
         }

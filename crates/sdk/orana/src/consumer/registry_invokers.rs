@@ -13,7 +13,7 @@ use orana_discovery::{Freshness, Registry, RegistryError, Subscription};
 use tokio::time::{Instant, sleep};
 
 use super::ReferenceBuilder;
-use crate::application::registry_error;
+use crate::application::{describe_scope, registry_error};
 use crate::config::{Configuration, check_parameters};
 use crate::governance::{ConsumerRules, DirectoryUpdater, MergedRegistries, RegistrationKind};
 use crate::register_mode;
@@ -29,6 +29,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 struct RegistrySubscription {
     registry: Registry,
     subscription: Subscription,
+    /// Whether it adds the applications of a product to its interfaces.
+    is_addition: bool,
 }
 
 impl<C> ReferenceBuilder<C> {
@@ -52,7 +54,7 @@ impl<C> ReferenceBuilder<C> {
     /// does not block the others; it is used as soon as it answers.
     ///
     /// # Errors
-    /// `check` is on and none of the registries answers.
+    /// `check` is on and none of the registries answers, or all of them reject the subscription.
     pub(super) async fn registry_invokers(
         &self,
         registries: Vec<(ServiceUrl, Registry)>,
@@ -75,12 +77,15 @@ impl<C> ReferenceBuilder<C> {
             .map(|group| self.registry_invoker(group, url, service, check && !several));
         let (registry_invokers, registry_subscriptions): (Vec<_>, Vec<_>) =
             try_join_all(invokers).await?.into_iter().unzip();
+        let registry_subscriptions: Vec<_> = registry_subscriptions.into_iter().flatten().collect();
         if several && check {
-            let registry_subscriptions: Vec<_> = registry_subscriptions.into_iter().flatten().collect();
             wait_for_any(&registry_subscriptions)
                 .await
                 .map_err(|reason| SetupError::new(SetupErrorKind::Registry, reason).with_subject(service))?;
         }
+        let deciding = registry_subscriptions.iter().filter(|entry| !entry.is_addition);
+        Subscription::check_any_allowed(deciding.map(|entry| &entry.subscription))
+            .map_err(|error| registry_error(service, error))?;
         Ok(registry_invokers)
     }
 
@@ -96,7 +101,10 @@ impl<C> ReferenceBuilder<C> {
         let application = &self.consumer.application;
         let mut addresses: Vec<_> = registries.iter().map(|(url, _)| url.address()).collect();
         addresses.dedup();
-        let directory = self.directory(url, &addresses.join(", "));
+        let products = registries.chunk_by(|(url, _), (next, _)| register_mode::is_same_product(url, next));
+        let scopes = products.filter_map(<[_]>::first).map(|(url, _)| provider_scope(url));
+        let scope = Vec::from_iter(scopes).join(" or ");
+        let directory = Arc::new(self.directory(url, &addresses.join(", ")).with_scope(&scope));
         let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.code_rules.clone());
         let metrics = application.rule_observer.metrics();
         let config_center = application.config_center_for(registries)?;
@@ -139,6 +147,7 @@ impl<C> ReferenceBuilder<C> {
             Ok::<_, RegistryError>(RegistrySubscription {
                 registry: registry.clone(),
                 subscription,
+                is_addition,
             })
         }));
         let (updater, registry_subscriptions) = tokio::join!(updater_start, subscriptions_start);
@@ -164,7 +173,7 @@ impl<C> ReferenceBuilder<C> {
 
     /// Creates the invoker for providers with fixed addresses.
     pub(super) fn direct_invoker(&self, url: &ServiceUrl, service: &Arc<ServiceKey>) -> SetupResult<RegistryInvoker> {
-        let directory = self.directory(url, "a fixed list");
+        let directory = Arc::new(self.directory(url, "a fixed list"));
         let rules = ConsumerRules::new(url.host().unwrap_or_default(), self.code_rules.clone());
         directory.set_governance(rules.governance());
         directory.notify(self.direct_urls(service)?);
@@ -208,6 +217,16 @@ impl<C> ReferenceBuilder<C> {
             Ok(url.build())
         };
         self.direct.iter().map(provider).collect()
+    }
+}
+
+/// Where a registry looks up Dubbo providers.
+fn provider_scope(registry: &ServiceUrl) -> String {
+    match registry.parameter("registry") {
+        Some(product) if register_mode::is_application_registry(registry) => {
+            describe_scope(&registry.edit().protocol(product).build(), "services")
+        }
+        _ => describe_scope(registry, "dubbo"),
     }
 }
 

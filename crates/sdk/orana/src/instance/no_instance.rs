@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orana_core::ServiceUrl;
 
-use crate::application::namespace_of;
+use crate::application::describe_scope;
 use crate::{Error, ErrorCode};
 
 /// A service has no instance that can be called. The text says where the SDK has looked.
@@ -41,22 +41,8 @@ impl ServiceLocation {
     pub(crate) fn new(name: &str, registries: &[ServiceUrl]) -> ServiceLocation {
         ServiceLocation {
             name: name.to_owned(),
-            scope: Vec::from_iter(registries.iter().map(Self::scope_of)).join(" or "),
+            scope: Vec::from_iter(registries.iter().map(|url| describe_scope(url, "services"))).join(" or "),
         }
-    }
-
-    fn scope_of(registry: &ServiceUrl) -> String {
-        let scheme = registry.protocol().unwrap_or_default();
-        let group = registry.parameter("group").filter(|group| !group.is_empty());
-        let place = match (scheme, namespace_of(registry)) {
-            (_, Some(namespace)) => format!(
-                "namespace `{namespace}`, group `{}` of ",
-                group.unwrap_or("DEFAULT_GROUP")
-            ),
-            ("zookeeper", _) => format!("`/{}` of ", group.unwrap_or("services").trim_matches('/')),
-            _ => String::new(),
-        };
-        format!("{place}{scheme}://{}", registry.address())
     }
 }
 

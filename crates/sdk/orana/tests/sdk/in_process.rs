@@ -118,7 +118,7 @@ async fn a_service_is_found_through_the_registry_and_called_through_its_trait() 
     let gone = async {
         loop {
             let error = shop.price_of("apple".into()).await.unwrap_err();
-            if error.code() == ErrorCode::Forbidden {
+            if error.code() == ErrorCode::NoProvider {
                 return;
             }
             tokio::time::sleep(Duration::from_millis(10)).await;

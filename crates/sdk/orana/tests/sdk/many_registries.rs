@@ -157,7 +157,7 @@ async fn a_registry_that_has_never_answered_does_not_keep_a_removed_provider() {
         provider.stop().await;
         until("the address is dropped", || reference.addresses().is_empty()).await;
         let error = reference.call("who", &[], &[]).await.unwrap_err();
-        assert_eq!(error.code(), orana::ErrorCode::Forbidden, "{cluster}: {error}");
+        assert_eq!(error.code(), orana::ErrorCode::NoProvider, "{cluster}: {error}");
     }
 }
 

@@ -136,6 +136,8 @@ fn the_other_addresses_are_checked_too() {
 async fn each_failure_of_a_set_up_has_its_kind_and_converts_into_an_error() {
     let app = application("setup-kinds");
     let absent = app.consumer().refer::<DeskClient>().check_wait(Duration::ZERO).await;
+    let message = absent.as_ref().err().unwrap().to_string();
+    assert!(message.contains("none is registered in memory://"), "{message}");
     let provider = start(app.provider(), "first").await;
     let taken = app.provider().listen(provider.address().to_string()).start().await;
     let contradiction = app.provider().protocol(Protocol::Dubbo).listen("tri://127.0.0.1:0");
@@ -143,7 +145,7 @@ async fn each_failure_of_a_set_up_has_its_kind_and_converts_into_an_error() {
     let unreachable = lost.unwrap().consumer().refer::<DeskClient>().await;
 
     for (error, kind, code) in [
-        (absent.err(), SetupErrorKind::NoProvider, ErrorCode::Forbidden),
+        (absent.err(), SetupErrorKind::NoProvider, ErrorCode::NoProvider),
         (taken.err(), SetupErrorKind::Listen, ErrorCode::Network),
         (
             contradiction.start().await.err(),

@@ -27,7 +27,8 @@ const TCP_KEEPALIVE: Duration = Duration::from_secs(15);
 
 #[derive(Clone)]
 pub(super) struct Connector {
-    pub(super) tls: TlsClient,
+    /// `None` trusts no server. Plain HTTP must work without a crypto provider.
+    pub(super) tls: Option<TlsClient>,
     pub(super) proxy: Option<Intercept>,
     /// For all steps together.
     pub(super) timeout: Duration,
@@ -82,7 +83,8 @@ impl Connector {
     async fn secure(&self, server: &Uri, mut socket: Box<dyn Socket>) -> Result<OpenConnection, ConnectError> {
         if server.scheme() == Some(&Scheme::HTTPS) {
             let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
-            socket = Box::new(self.tls.connect(host, socket).await?);
+            let tls = self.tls.clone().map_or_else(TlsClient::without_ca_certificates, Ok)?;
+            socket = Box::new(tls.connect(host, socket).await?);
         }
         Ok(OpenConnection {
             socket: TokioIo::new(socket),

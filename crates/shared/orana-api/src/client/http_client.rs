@@ -176,10 +176,7 @@ impl HttpClient {
 
 impl ConnectionPool {
     fn new(settings: &HttpSettings) -> Result<ConnectionPool, HttpError> {
-        let tls = match &settings.tls {
-            Some(tls) => tls.clone(),
-            None => TlsClient::without_ca_certificates().map_err(HttpError::invalid)?,
-        };
+        let tls = settings.tls.clone();
         let proxy = settings.proxy.as_ref().map(parse_proxy).transpose()?;
         let proxy_authorization = proxy.as_ref().and_then(Intercept::basic_auth).cloned();
         let mut builder = Client::builder(TokioExecutor::new());

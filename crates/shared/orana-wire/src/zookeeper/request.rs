@@ -12,6 +12,10 @@ use super::multi::MultiOp;
 use super::op::OpCode;
 use super::record::{NullableBytes, NullableString, Record, RecordReader, WireError, record};
 
+/// An Orana member without quorum fails a `sync` of this path at once with `OperationTimeout`, and serves the reads behind
+/// it. Any other `sync` waits, because many clients read without checking its result. ZooKeeper ignores the path.
+pub const SYNC_IF_QUORUM_PATH: &str = "/orana-sync-if-quorum";
+
 /// Why a request could not be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use http::header::CONTENT_TYPE;
 use http::{Method, Response, StatusCode};
 use orana_core::percent;
+use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_wire::eureka::{
     AppInstanceKey, Applications, InstanceInfo, decode_application, decode_applications, decode_instance,
 };
@@ -16,6 +17,7 @@ use tokio::time::Instant;
 use super::http::{EurekaFailure, EurekaHttpClient};
 use super::server_selector::ServerSelector;
 use super::settings::EurekaSettings;
+use crate::backend::data_history::DataHistory;
 use crate::error::RegistryErrorKind;
 
 /// Responses above this size are decoded on a blocking thread.
@@ -26,6 +28,8 @@ pub(super) struct EurekaApi {
     settings: Arc<EurekaSettings>,
     http: EurekaHttpClient,
     selector: Mutex<ServerSelector>,
+    /// Eureka has no sessions, so each valid response counts as a connection.
+    pub(super) history: DataHistory,
 }
 
 impl EurekaApi {
@@ -33,6 +37,7 @@ impl EurekaApi {
         EurekaApi {
             http: EurekaHttpClient::new(Arc::clone(&settings)),
             selector: Mutex::new(ServerSelector::new(settings.servers.len())),
+            history: DataHistory::default(),
             settings,
         }
     }
@@ -118,7 +123,9 @@ impl EurekaApi {
             let Some(server) = self.settings.servers.get(index) else {
                 continue;
             };
-            let result = match self.http.send(server, &method, &path, body.clone()).await {
+            let response = self.http.send(server, &method, &path, body.clone()).await;
+            let cluster = response.as_ref().ok().and_then(cluster_id);
+            let result = match response {
                 Ok(response) if response.body().len() > MIN_BLOCKING_DECODE_BYTES => {
                     tokio::task::spawn_blocking(move || read(response))
                         .await
@@ -130,6 +137,7 @@ impl EurekaApi {
             match result {
                 Ok(result) => {
                     self.selector.lock().record_success(index, Instant::now());
+                    self.history.record_connection(cluster, Instant::now());
                     return Ok(result);
                 }
                 Err(failure) => failures.push(EurekaFailure {
@@ -153,6 +161,10 @@ fn combine_failures(failures: &[EurekaFailure]) -> EurekaFailure {
         kind.or(failures.first().map(|failure| failure.kind)).unwrap_or(Failed),
         reasons.join("; "),
     )
+}
+
+fn cluster_id(response: &Response<Bytes>) -> Option<String> {
+    Some(response.headers().get(CLUSTER_ID_HEADER)?.to_str().ok()?.to_owned())
 }
 
 fn check_success(response: &Response<Bytes>) -> Result<(), EurekaFailure> {

@@ -24,6 +24,7 @@ use super::registrar::{EurekaChange, InstanceRegistrar, LeaseRequest, LeaseResul
 use super::registry_replica::RegistryReplica;
 use super::settings::EurekaSettings;
 use crate::backend::SnapshotSender;
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{CloseSignal, ResponseSender, SessionError, SessionProtocol, SessionPublisher};
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
@@ -262,6 +263,10 @@ impl SessionProtocol for EurekaProtocol {
     type Connection = ();
     type Client = ();
     type Request = EurekaRequest;
+
+    fn data_history(&self) -> DataHistory {
+        self.api.history.clone()
+    }
 
     /// Connects: reads the registry, then registers all our instances again. In this order, the client is
     /// connected as soon as other clients see its instances.

@@ -161,6 +161,10 @@ impl RegistryBackend for EurekaBackend {
         Some(self.settings.recovery_time())
     }
 
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
+    }
+
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {
         self.session.connection_status()
     }

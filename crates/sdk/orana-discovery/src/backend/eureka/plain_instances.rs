@@ -11,7 +11,7 @@ use orana_wire::eureka::{AppInstanceKey, InstanceInfo, InstanceStatus};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::api::EurekaApi;
 use super::http::EurekaFailure;
@@ -151,6 +151,8 @@ impl InstanceStore for EurekaInstances {
                     sleep(interval).await;
                     match poller.fetch().await {
                         Ok(list) => return Some((list, poller)),
+                        // The registry then subscribes again, and shows the rejection in its status.
+                        Err(failure) if failure.kind == RegistryErrorKind::Rejected => return None,
                         Err(failure) => report_failure(&poller.status, &failure),
                     }
                 }
@@ -169,6 +171,10 @@ impl InstanceStore for EurekaInstances {
                 .settings
                 .error(RegistryErrorKind::Unsupported, "Eureka lists no Dubbo applications"))
         })
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.api.history.has_kept_data(period, Instant::now())
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

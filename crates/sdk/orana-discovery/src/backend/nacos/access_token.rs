@@ -65,7 +65,7 @@ impl AccessToken {
                 }
                 // Another version of Nacos has another path.
                 404 | 405 | 410 | 501 => unknown = format!("{server} has no login path {path}"),
-                502..=504 => {
+                429 | 502..=504 => {
                     return Err(SessionError::Unreachable(format!(
                         "{server}: {}",
                         excerpt(response.body())

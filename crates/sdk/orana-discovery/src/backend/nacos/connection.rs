@@ -43,6 +43,8 @@ const REDIRECT_DELAY: Duration = Duration::from_millis(100);
 pub(crate) struct NacosConnection {
     /// Sends requests on this connection.
     pub(crate) client: NacosGrpcClient,
+    /// The cluster ID, if the server is Orana and has quorum.
+    pub(super) cluster: Option<String>,
     stream: GrpcStream,
     /// Health checks and logins. Returns when the connection is lost.
     maintenance: BoxFuture<'static, NacosSessionEnd>,
@@ -79,7 +81,7 @@ impl NacosConnection {
             Ok(client) => client,
             Err(why) => return Err(diagnose(settings, server, why).await),
         };
-        let check = match client.check(&ServerCheckRequest::default(), SERVER_CHECK_TIMEOUT).await {
+        let (check, cluster) = match client.check(&ServerCheckRequest::default(), SERVER_CHECK_TIMEOUT).await {
             Ok(check) => check,
             Err(failure) => {
                 let cause = match failure {
@@ -95,6 +97,7 @@ impl NacosConnection {
         let mut connection = NacosConnection {
             maintenance: Box::pin(maintain(client.clone(), renewal)),
             client,
+            cluster,
             stream,
             is_redirected: false,
             warned: false,

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use orana_wire::nacos::setup::ConnectionPurpose;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::connection::{NacosConnection, NacosSessionEnd};
 use super::grpc_client::NacosGrpcClient;
 use super::settings::NacosSettings;
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{CloseSignal, SessionError, SessionHandle, SessionProtocol, SessionPublisher};
 
 /// Processes the requests of a session.
@@ -30,6 +32,7 @@ struct NacosProtocol<H> {
     settings: Arc<NacosSettings>,
     handler: H,
     epoch: u64,
+    history: DataHistory,
     /// The index of the server to try first.
     server_index: usize,
 }
@@ -43,6 +46,7 @@ pub(crate) fn start<H: NacosSessionHandler>(
         settings: Arc::clone(settings),
         handler,
         epoch: 0,
+        history: DataHistory::default(),
         // A random first server distributes the clients.
         server_index: fastrand::usize(..settings.servers.len().max(1)),
     };
@@ -57,6 +61,10 @@ impl<H: NacosSessionHandler> SessionProtocol for NacosProtocol<H> {
     type Client = NacosGrpcClient;
     type Request = H::SessionRequest;
 
+    fn data_history(&self) -> DataHistory {
+        self.history.clone()
+    }
+
     async fn connect(&mut self) -> Result<NacosConnection, SessionError> {
         connect_any::<H>(&self.settings, &mut self.server_index).await
     }
@@ -69,6 +77,8 @@ impl<H: NacosSessionHandler> SessionProtocol for NacosProtocol<H> {
         closing: &mut CloseSignal,
     ) -> SessionError {
         self.epoch += 1;
+        self.history
+            .record_connection(connection.cluster.clone(), Instant::now());
         let (registry, server) = (&*self.settings.address, &connection.client.server);
         tracing::info!(registry, %server, epoch = self.epoch, "session started");
         publisher.set_connected(connection.client.clone(), self.epoch);

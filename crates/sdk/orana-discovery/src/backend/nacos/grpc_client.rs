@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use http::Uri;
 use http::uri::PathAndQuery;
+use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_tls::FailureCause;
 use orana_wire::nacos::{MAX_MESSAGE_BYTES, NacosRequest, Payload, ResponseError, decode_response, encode_request};
 use tokio::sync::Semaphore;
@@ -98,14 +99,17 @@ impl NacosGrpcClient {
     }
 
     /// Sends a check of the connection. It does not wait for other requests, because a server that is slow
-    /// with them would look like a silent one.
+    /// with them would look like a silent one. Also returns the cluster ID, if the response has one.
     pub(super) async fn check<R: NacosRequest>(
         &self,
         request: &R,
         limit: Duration,
-    ) -> Result<R::Response, NacosRequestError> {
+    ) -> Result<(R::Response, Option<String>), NacosRequestError> {
         let outcome = timeout(limit, self.send(request)).await;
-        Ok(decode_response(&outcome.unwrap_or(Err(NacosRequestError::TimedOut))?)?)
+        let payload = outcome.unwrap_or(Err(NacosRequestError::TimedOut))?;
+        let metadata = payload.metadata.as_ref();
+        let cluster = metadata.and_then(|metadata| metadata.headers.get(CLUSTER_ID_HEADER));
+        Ok((decode_response(&payload)?, cluster.cloned()))
     }
 
     async fn send<R: NacosRequest>(&self, message: &R) -> Result<Payload, NacosRequestError> {

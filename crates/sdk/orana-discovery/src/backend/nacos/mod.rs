@@ -35,6 +35,7 @@ pub(crate) mod settings;
 mod watch_list;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_core::{BoxFuture, Category, ServiceUrl, UrlPool};
 use orana_wire::nacos::ServiceName;
@@ -200,6 +201,10 @@ impl RegistryBackend for NacosBackend {
                     naming_client::look_up(&client, &self.pool, query).await
                 }),
         )
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -10,18 +10,17 @@ use http::Method;
 use orana_api::client::Deregistration;
 use orana_api::instances::HttpMemberList;
 use orana_core::Backoff;
-use parking_lot::Mutex;
 use serde_json::json;
 use tokio::sync::{Notify, OnceCell, mpsc};
 use tokio::time::{Instant, interval, interval_at, sleep, timeout};
 
 use super::connection::{ApiConnection, CONNECT_TIMEOUT, RequestFailure, repeat_if_rejected};
-use super::data_history::DataHistory;
 use super::event_stream::EventStream;
 use super::lease_inventory::LeaseInventory;
 use super::settings::OranaSettings;
 use super::subscriptions::{SessionSubscriptions, SubscribeRequest};
 use super::unconfirmed::{LeaseChange, UnconfirmedChanges};
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{
     CloseSignal, REJECTED_RETRY_DELAY, SessionError, SessionProtocol, SessionPublisher, connect_first, with_jitter,
 };
@@ -46,7 +45,7 @@ pub(super) struct OranaProtocol {
     servers: Vec<ServerAddress>,
     /// The index of the server to try first.
     next_server: usize,
-    pub(super) history: Arc<Mutex<DataHistory>>,
+    history: DataHistory,
 }
 
 /// The current connection of a session.
@@ -223,7 +222,7 @@ impl OranaProtocol {
             settings,
             epoch: 0,
             next_server: 0,
-            history: Arc::default(),
+            history: DataHistory::default(),
         }
     }
 
@@ -275,9 +274,10 @@ impl OranaProtocol {
                             reason,
                             "the server rejects the client"
                         );
+                        publisher.set_rejected(reason);
                         sleep(with_jitter(after_rejection.next_delay())).await;
                     }
-                    Err(SessionError::Unreachable(_)) => {}
+                    Err(SessionError::Unreachable(reason)) => publisher.set_disconnected(reason),
                 }
             };
         }
@@ -327,6 +327,10 @@ impl SessionProtocol for OranaProtocol {
     type Client = OranaClient;
     type Request = SubscribeRequest;
 
+    fn data_history(&self) -> DataHistory {
+        self.history.clone()
+    }
+
     async fn connect(&mut self) -> Result<ApiConnection, SessionError> {
         let settings = &*self.settings;
         let open = |server| async move {
@@ -349,7 +353,7 @@ impl SessionProtocol for OranaProtocol {
         let (index, (members, connection)) = connect_first(servers, open).await?;
         self.next_server = index + 1;
         self.set_members(&members);
-        self.history.lock().record_connection(members.cluster, Instant::now());
+        self.history.record_connection(members.cluster, Instant::now());
         Ok(connection)
     }
 

@@ -12,7 +12,6 @@
 
 mod connection;
 mod connection_loop;
-mod data_history;
 mod event_stream;
 mod lease_inventory;
 mod session;

@@ -8,13 +8,10 @@ use orana_api::client::{ClientError, Deregistration};
 use orana_api::instances::{InstanceRequest, StoredDocument};
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
-use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::Instant;
 
 use super::connection::{RequestFailure, repeat_if_rejected};
 use super::connection_loop::{OranaClient, OranaProtocol};
-use super::data_history::DataHistory;
 use super::settings::OranaSettings;
 use super::subscriptions::{SubscribeRequest, TopicListener};
 use super::unconfirmed::LeaseChange;
@@ -32,7 +29,6 @@ const MAX_CONCURRENT_READS: usize = 64;
 pub(crate) struct OranaSession {
     pub(crate) settings: Arc<OranaSettings>,
     handle: SessionHandle<OranaClient, SubscribeRequest>,
-    history: Arc<Mutex<DataHistory>>,
 }
 
 impl OranaSession {
@@ -40,15 +36,10 @@ impl OranaSession {
     pub(crate) fn start(url: &ServiceUrl) -> Result<OranaSession, RegistryError> {
         let settings = Arc::new(OranaSettings::from_url(url)?);
         let protocol = OranaProtocol::new(Arc::clone(&settings));
-        let history = Arc::clone(&protocol.history);
         let (handle, connection_loop) =
             SessionHandle::new(Arc::clone(&settings.address), settings.request_timeout, protocol);
         tokio::spawn(connection_loop);
-        Ok(OranaSession {
-            settings,
-            handle,
-            history,
-        })
+        Ok(OranaSession { settings, handle })
     }
 
     /// Registers an instance. Unless it is persistent, the lease of the session owns it.
@@ -168,7 +159,7 @@ impl OranaSession {
     }
 
     pub(crate) fn has_kept_data(&self, period: Duration) -> bool {
-        self.history.lock().has_kept_data(period, Instant::now())
+        self.handle.has_kept_data(period)
     }
 
     pub(crate) fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

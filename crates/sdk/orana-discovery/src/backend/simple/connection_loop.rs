@@ -14,10 +14,12 @@ use orana_rpc::dubbo::{ClientOptions, DubboConnector};
 use orana_tls::TlsClient;
 use orana_wire::dubbo::JavaPackage;
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::failure::is_unknown_service;
 use super::session::SimpleSession;
 use super::settings::SimpleSettings;
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{CloseSignal, SessionError, SessionProtocol, SessionPublisher, connect_first};
 use crate::backend::server_address::ServerAddress;
 use crate::error::{RegistryError, RegistryErrorKind};
@@ -33,6 +35,7 @@ pub(super) struct SimpleProtocol {
     probe: ServiceQuery,
     connector: DubboConnector,
     epoch: u64,
+    history: DataHistory,
     /// The index of the server to try first: the one that was connected last.
     server_index: usize,
 }
@@ -59,6 +62,7 @@ impl SimpleProtocol {
             probe: ServiceQuery::from_url(&probe)?,
             connector,
             epoch: 0,
+            history: DataHistory::default(),
             server_index: 0,
         })
     }
@@ -72,9 +76,13 @@ impl SimpleProtocol {
             let connection = self.connector.open(&self.settings.service_url(server, package)).await;
             let connection = connection.map_err(|error| SessionError::Unreachable(error.to_string()))?;
             let session = SimpleSession::new(connection, package);
-            let Err(error) = session.lookup(&self.probe).await else {
-                tracing::info!(%server, package = package.name(), "connected to registry service");
-                return Ok(session);
+            let error = match session.probe(&self.probe).await {
+                Ok(cluster) => {
+                    self.history.record_connection(cluster, Instant::now());
+                    tracing::info!(%server, package = package.name(), "connected to registry service");
+                    return Ok(session);
+                }
+                Err(error) => error,
             };
             let cause = error.source().and_then(|source| source.downcast_ref::<RpcError>());
             reason = cause.map_or_else(|| error.to_string(), RpcError::to_string);
@@ -98,6 +106,10 @@ impl SessionProtocol for SimpleProtocol {
 
     fn max_retry_delay(&self) -> Duration {
         self.settings.max_retry_delay
+    }
+
+    fn data_history(&self) -> DataHistory {
+        self.history.clone()
     }
 
     async fn connect(&mut self) -> Result<SimpleSession, SessionError> {

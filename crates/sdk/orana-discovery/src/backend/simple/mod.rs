@@ -21,6 +21,7 @@ mod url_lists;
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use orana_core::{BoxFuture, ServiceUrl};
 use tokio::sync::watch;
@@ -118,6 +119,10 @@ impl RegistryBackend for SimpleBackend {
             Ok(url_lists::lookup_snapshots(query, listed))
         };
         Box::pin(self.session.with_client("cannot look up", look_up))
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -4,7 +4,8 @@
 
 use std::sync::Arc;
 
-use orana_core::{CallbackArgument, Invoker, RpcError, ServiceUrl};
+use orana_core::registry::CLUSTER_ID_HEADER;
+use orana_core::{CallbackArgument, Invoker, RpcError, RpcReply, ServiceUrl};
 use orana_rpc::decode_reply;
 use orana_rpc::dubbo::DubboConnection;
 use orana_wire::dubbo::JavaPackage;
@@ -80,6 +81,15 @@ impl SimpleSession {
         self.call("lookup", &query.to_url(), None).await
     }
 
+    /// Checks the connection with a lookup. Returns the cluster ID, if the response has one.
+    pub(super) async fn probe(&self, query: &ServiceQuery) -> Result<Option<String>, RegistryError> {
+        let read = |reply: &RpcReply| {
+            let _: DecodedUrls = decode_reply(reply)?;
+            Ok(reply.attachments().get(CLUSTER_ID_HEADER).map(str::to_owned))
+        };
+        self.call_with("lookup", &query.to_url(), None, read).await
+    }
+
     /// Calls a method of the registry; `listener` is the second argument of some.
     pub(super) async fn call<T: FromHessian>(
         &self,
@@ -87,11 +97,21 @@ impl SimpleSession {
         url: &ServiceUrl,
         listener: Option<CallbackArgument>,
     ) -> Result<T, RegistryError> {
+        self.call_with(method, url, listener, decode_reply).await
+    }
+
+    async fn call_with<T>(
+        &self,
+        method: &str,
+        url: &ServiceUrl,
+        listener: Option<CallbackArgument>,
+        read: fn(&RpcReply) -> Result<T, RpcError>,
+    ) -> Result<T, RegistryError> {
         let response = async {
             let call = invocation(self.package, method, url, listener)?;
             // The semaphore is never closed.
             let _permit = self.request_permits.acquire().await;
-            decode_reply(&self.connection.invoke(&call).await?)
+            read(&self.connection.invoke(&call).await?)
         };
         response.await.map_err(|error| {
             let failed = call_error(&self.address, method, error);

@@ -15,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::ensemble::watch_members;
 use super::session_connector::{ResumeOutcome, SessionConnector};
 use super::settings::ZooKeeperSettings;
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{
     CloseSignal, SessionError, SessionHandle, SessionProtocol, SessionPublisher, with_jitter,
 };
@@ -121,6 +122,10 @@ impl<H: ZooKeeperSessionHandler> SessionProtocol for ZooKeeperProtocol<H> {
     type Client = ZooKeeperClient;
     type Request = H::WatchRequest;
 
+    fn data_history(&self) -> DataHistory {
+        self.connector.history.clone()
+    }
+
     async fn connect(&mut self) -> Result<ZooKeeperClient, SessionError> {
         let client = self.connector.open().await?;
         self.handler.prepare(&client).await;
@@ -172,6 +177,7 @@ async fn keep_connected(
 ) -> SessionError {
     let mut backoff = RESUME_BACKOFF;
     loop {
+        connector.read_cluster_id(client).await;
         publish(Ok(&*client));
         let connected_at = Instant::now();
         if connector.settings.watches_members {

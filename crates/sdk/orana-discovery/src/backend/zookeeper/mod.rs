@@ -47,6 +47,7 @@ mod watch_list;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
 use orana_core::{BoxFuture, ServiceUrl, UrlPool};
 use orana_zookeeper::ZooKeeperClient;
@@ -182,6 +183,10 @@ impl RegistryBackend for ZooKeeperBackend {
                     request::look_up(&client, &self.settings, &self.pool, query).await
                 }),
         )
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -8,10 +8,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::registry::CLUSTER_ID_PATH;
 use orana_tls::{TlsClient, TlsClientFiles};
-use orana_zookeeper::{ConnectionError, ConnectionOptions, ResumableSession, ZooKeeperClient};
+use orana_zookeeper::{ConnectionError, ConnectionOptions, ReplyError, ResumableSession, ZooKeeperClient};
+use tokio::time::Instant;
 
 use super::settings::ZooKeeperSettings;
+use crate::backend::data_history::DataHistory;
 use crate::backend::reconnect_loop::{SessionError, connect_first};
 use crate::backend::server_address::ServerAddress;
 use crate::backend::tls_hint::{with_hint_after_close, with_tls_hint};
@@ -35,6 +38,7 @@ pub(super) struct SessionConnector {
     pub(super) members: Vec<ServerAddress>,
     /// The server of the last connection.
     last_server: Option<ServerAddress>,
+    pub(super) history: DataHistory,
 }
 
 /// The result of one attempt to continue a session.
@@ -52,6 +56,7 @@ impl SessionConnector {
             settings,
             members: Vec::new(),
             last_server: None,
+            history: DataHistory::default(),
         }
     }
 
@@ -109,6 +114,16 @@ impl SessionConnector {
             return ResumeOutcome::Ended(SessionError::Unreachable(reason.into()));
         }
         ResumeOutcome::Failed(reasons.join("; "))
+    }
+
+    /// Records which cluster a new connection has reached.
+    pub(super) async fn read_cluster_id(&self, client: &ZooKeeperClient) {
+        let cluster = match client.data(CLUSTER_ID_PATH).await {
+            // No list will come from this connection.
+            Err(ReplyError::ConnectionLost) => return,
+            read => read.ok().and_then(|(id, _)| String::from_utf8(id).ok()),
+        };
+        self.history.record_connection(cluster, Instant::now());
     }
 
     /// The servers in the order in which they are tried. A random order distributes the clients. The configured

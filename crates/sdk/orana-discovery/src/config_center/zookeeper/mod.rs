@@ -12,6 +12,8 @@
 //!    the next session.
 //! 4. Events about nodes that the client may not read can be missed (`backend/zookeeper/watch_audit.rs`).
 //!    Therefore each text is read again after some minutes without an event.
+//! 5. A new session may be at a lagging server, so reads are provisional until a `sync` has succeeded. After that, the
+//!    session's last zxid keeps it away from servers with older data.
 //!
 //! # Sessions
 //!

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
-use orana_wire::zookeeper::Stat;
+use orana_wire::zookeeper::request::SYNC_IF_QUORUM_PATH;
+use orana_wire::zookeeper::{ErrorCode, Stat};
 use orana_zookeeper::{OneShotWatch, ReplyError, ZooKeeperClient};
 use tokio::time::{sleep, timeout};
 
@@ -14,7 +15,7 @@ use crate::backend::reconnect_loop::with_jitter;
 use crate::backend::zookeeper::connection_loop::SessionConnection;
 use crate::backend::zookeeper::node_session::NodeWatchRequest;
 use crate::backend::zookeeper::settings::ZooKeeperSettings;
-use crate::config_center::{ConfigSender, ConfigUpdate};
+use crate::config_center::{CONFIRM_INTERVAL, ConfigSender, ConfigUpdate};
 use crate::error::{RegistryError, RegistryErrorKind};
 
 /// The delay before a failed read is repeated.
@@ -53,17 +54,26 @@ async fn watch_node(
     ready: ReadySender,
 ) {
     let mut ready = Some(ready);
+    let mut is_provisional = true;
     loop {
         let client = connection.client().await;
-        let error = match watch_and_read(settings, &client, path).await {
+        let sync = async { is_provisional && !catch_up(&client).await };
+        let (may_lag, read) = join(sync, watch_and_read(settings, &client, path)).await;
+        let error = match read {
             Ok((watch, update)) => {
-                sender.send(update);
+                is_provisional = may_lag;
+                sender.send_marked(update, is_provisional);
                 if let Some(ready) = ready.take() {
                     // The caller may have stopped waiting.
                     let _ = ready.send(Ok(()));
                 }
+                let interval = if is_provisional {
+                    CONFIRM_INTERVAL
+                } else {
+                    REFRESH_INTERVAL
+                };
                 // The watch also fires at the end of its connection.
-                let _ = timeout(with_jitter(REFRESH_INTERVAL), watch.changed()).await;
+                let _ = timeout(with_jitter(interval), watch.changed()).await;
                 continue;
             }
             Err(error) => error,
@@ -79,6 +89,11 @@ async fn watch_node(
         tracing::debug!(%error, "read failed, retrying");
         sleep(with_jitter(READ_RETRY_DELAY)).await;
     }
+}
+
+/// Returns false if the server has no quorum. A lost connection or a missing role also fails the read that follows.
+async fn catch_up(client: &ZooKeeperClient) -> bool {
+    client.sync(SYNC_IF_QUORUM_PATH).await != Err(ReplyError::Other(ErrorCode::OperationTimeout))
 }
 
 /// Sets a watch and then reads the data. The watch reports the next creation, change or deletion.

@@ -13,7 +13,7 @@ mod instance_nodes;
 mod watches;
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use futures_util::stream::BoxStream;
 use orana_core::registry::tree;
@@ -189,6 +189,10 @@ impl InstanceStore for ZooKeeperDiscovery {
             self.start_watch(DiscoveryWatchKind::Applications(sender), path.to_owned(), receiver)
                 .await
         })
+    }
+
+    fn has_kept_data(&self, period: Duration) -> bool {
+        self.session.has_kept_data(period)
     }
 
     fn connection_status(&self) -> watch::Receiver<ConnectionStatus> {

@@ -204,15 +204,15 @@ mod tests {
             filter.invoke(&failing(code), &say).await.unwrap_err();
         }
         for (name, expected) in [
-            ("total", "15"),
+            ("total", "16"),
             ("succeed_total", "1"),
             ("business_failed_total", "1"),
             ("timeout_total", "1"),
             ("limit_total", "1"),
-            ("failed_total", "14"),
+            ("failed_total", "15"),
             ("failed_network_total", "1"),
             ("failed_codec_total", "1"),
-            ("failed_service_unavailable_total", "1"),
+            ("failed_service_unavailable_total", "2"),
             ("unknown_failed_total", "8"),
             ("processing_total", "0"),
         ] {

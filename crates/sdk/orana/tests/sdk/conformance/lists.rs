@@ -120,7 +120,7 @@ async fn a_missing_list_keeps_the_providers_and_an_empty_list_removes_them() {
 
     // Dubbo's `empty://`.
     scripted.send(snapshot().with(Category::Providers, Vec::new()));
-    becomes(stock, Err(ErrorCode::Forbidden)).await;
+    becomes(stock, Err(ErrorCode::NoProvider)).await;
     let message = find(stock, "x").await.unwrap_err().to_string();
     assert!(
         message.contains("no provider available") && message.contains("none is registered"),
@@ -136,7 +136,7 @@ async fn an_empty_url_removes_all_providers() {
     while directory.state() != DirectoryState::Forbidden {
         tokio::task::yield_now().await;
     }
-    assert_eq!(call(&invoker, "say", "x").await, Err(ErrorCode::Forbidden));
+    assert_eq!(call(&invoker, "say", "x").await, Err(ErrorCode::NoProvider));
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcErrorCode, RpcReply, ServiceUrl};
 use orana_member::panic_policy::isolate;
 use orana_rpc::{
@@ -130,7 +131,9 @@ impl RegistryService {
         let lists = self.adapter.publisher.lookup(&query);
         let urls: Vec<ServiceUrl> = lists.iter().flat_map(|list| list.registered()).cloned().collect();
         let package = self.package;
-        encode_reply(&UrlList { urls: &urls, package })
+        let cluster = self.adapter.member.cluster_id_for_clients();
+        let attachments = cluster.into_iter().map(|id| (CLUSTER_ID_HEADER, id)).collect();
+        Ok(encode_reply(&UrlList { urls: &urls, package })?.with_attachments(attachments))
     }
 }
 

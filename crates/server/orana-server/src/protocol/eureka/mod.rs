@@ -28,6 +28,7 @@ use axum::routing::any;
 use axum::{Extension, Router};
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_catalog::Catalog;
+use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::supervisor::Supervisor;
 
 pub(crate) use instance_record::{imported_registration, renewal_interval};
@@ -104,7 +105,9 @@ async fn serve(
     }
     let (head, body) = request.into_parts();
     let request = EurekaRequest::parse(&head.method, head.uri.path())?;
-    RequestHandler::new(&adapter, &caller, &head)
+    let response = RequestHandler::new(&adapter, &caller, &head)
         .respond(request, body)
-        .await
+        .await;
+    let cluster = adapter.catalog.member().cluster_id_for_clients();
+    Ok((cluster.map(|id| [(CLUSTER_ID_HEADER, id)]), response).into_response())
 }

@@ -114,6 +114,8 @@ fn reject(denial: &AccessDenied) -> Response {
             "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",
             MAX_FORM_WITH_CREDENTIALS_BYTES >> 20
         ),
+        AccessDenied::TooManyAttempts => return (StatusCode::TOO_MANY_REQUESTS, denial.to_string()).into_response(),
+        AccessDenied::Unavailable(_) => return (StatusCode::SERVICE_UNAVAILABLE, denial.to_string()).into_response(),
         _ => denial.to_string(),
     };
     // After this status, Nacos clients log in again.

@@ -364,6 +364,7 @@ impl ClientConnection {
         };
         let reader = ReadContext {
             state,
+            member: &self.adapter.member,
             response_cache: &self.adapter.response_cache,
             watcher,
             lease: session.lease,

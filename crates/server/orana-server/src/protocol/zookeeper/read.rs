@@ -6,7 +6,8 @@ use std::borrow::Cow;
 
 use bytes::BytesMut;
 use orana_catalog::session_tree_data;
-use orana_member::{ClientShare, WatchHandle, WatchKind};
+use orana_core::registry::CLUSTER_ID_PATH;
+use orana_member::{ClientShare, MemberHandle, WatchHandle, WatchKind};
 use orana_state::acl::AclDecisions;
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
@@ -35,6 +36,7 @@ pub(super) const MAX_WATCHES_PER_CONNECTION: usize = 250_000;
 /// Everything that a read needs.
 pub(super) struct ReadContext<'a> {
     pub(super) state: &'a State,
+    pub(super) member: &'a MemberHandle,
     pub(super) response_cache: &'a ResponseCache,
     pub(super) watcher: &'a WatchHandle,
     pub(super) lease: LeaseId,
@@ -146,6 +148,14 @@ impl ReadContext<'_> {
         let Some(path) = request.path.as_deref() else {
             return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
+        if path == CLUSTER_ID_PATH
+            && let Some(id) = self.member.cluster_id_for_clients()
+        {
+            let zxid = queue.header_zxid(self.state.zxid(), None);
+            return queue.reply(xid, zxid, |body| {
+                data_body(body, Some(id.as_bytes()), &wire::Stat::default())
+            });
+        }
         let node = self.readable_and_watch(path, request.watch, WatchKind::Data);
         let node = match node.and_then(|node| self.check_size(node)) {
             Ok(node) => node,

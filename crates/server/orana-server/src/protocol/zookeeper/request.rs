@@ -11,7 +11,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Command, CommandAction, LeaseId, RejectionReason};
 use orana_wire::zookeeper::frame::{FrameLengthError, next_frame};
 use orana_wire::zookeeper::record::RecordReader;
-use orana_wire::zookeeper::request::{RequestDecodeError, decode_request};
+use orana_wire::zookeeper::request::{RequestDecodeError, SYNC_IF_QUORUM_PATH, decode_request};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, RequestHeader};
 
 use super::acls;
@@ -326,6 +326,12 @@ impl ClientConnection {
             && self.adapter.member.has_other_members()
         {
             self.handle_reads(pending_reads, now);
+            if path.as_deref() == Some(SYNC_IF_QUORUM_PATH) && !self.adapter.member.has_quorum() {
+                let code = ErrorCode::OperationTimeout;
+                self.queue.lock().defer(DeferredRequest::Ready { xid, zxid: 0, code });
+                self.advance_queue();
+                return Ok(true);
+            }
             let reply_kind = ReplyKind::Sync(path.as_deref().map(Box::from));
             let tag = self.defer_write(xid, reply_kind, now);
             self.adapter.member.synchronize(self.clone(), tag);

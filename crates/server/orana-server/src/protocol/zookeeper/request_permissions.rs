@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use orana_access::resources::{self, DirectoryEntry, MAX_DIRECTORY_BYTES};
 use orana_access::{AccessDenied, Caller, Role};
+use orana_core::registry::CLUSTER_ID_PATH;
 use orana_state::ensemble::CONFIG_PATH;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeRef, path};
@@ -26,9 +27,11 @@ pub(super) struct RequestPermissions<'a> {
     pub(super) is_foreign: &'a dyn Fn(&str) -> bool,
 }
 
-/// Clients need the directories above their nodes, and the list of members.
+/// Clients need the directories above their nodes, the list of members and the cluster ID.
 pub(super) fn is_shared(caller: &Caller, path: &str) -> bool {
-    path == CONFIG_PATH || (caller.is_guest() && resources::is_top_directory(path)) || caller.passes_through(path)
+    matches!(path, CONFIG_PATH | CLUSTER_ID_PATH)
+        || (caller.is_guest() && resources::is_top_directory(path))
+        || caller.passes_through(path)
 }
 
 /// Whether the client may learn that the node exists.

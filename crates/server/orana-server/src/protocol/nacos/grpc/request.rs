@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, ProtocolKind, Role};
 use orana_catalog::ConfigClient;
+use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::panic_policy::isolate_future;
 use orana_wire::nacos::naming::RegisterOp;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
@@ -68,7 +69,11 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
                 connection_id: connection_id(peer),
                 support_ability_negotiation: true,
             };
-            return encode_success("ServerCheckResponse", fields).into();
+            let mut response = encode_success("ServerCheckResponse", fields);
+            if let Some((metadata, id)) = response.metadata.as_mut().zip(adapter.member.cluster_id_for_clients()) {
+                metadata.headers.insert(CLUSTER_ID_HEADER.to_owned(), id);
+            }
+            return response.into();
         }
         Err(unknown @ ClientRequestError::UnknownKind(_)) => return error(NO_HANDLER, &unknown.to_string()),
         request => request,
@@ -84,6 +89,9 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     };
     let caller = match admit(adapter, &connection, payload, &request).await {
         Ok(caller) => caller,
+        Err(denial @ (AccessDenied::Unavailable(_) | AccessDenied::TooManyAttempts)) => {
+            return error(FAILURE, &denial.to_string());
+        }
         Err(denial) => return error(NO_RIGHT, &denial.to_string()),
     };
     // After the login, so that strangers take no place in a queue.

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use axum::http::{StatusCode, header};
+use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_access::Role;
 use orana_catalog::{DEFAULT_CLUSTER, SettingChange};
@@ -149,7 +149,7 @@ pub(super) async fn login(request: NamingRequest) -> Response {
     let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
     let (caller, session_token) = match request.adapter.access.log_in(origin, name, password).await {
         Ok(login) => login,
-        Err(denial) => return (StatusCode::FORBIDDEN, denial.to_string()).into_response(),
+        Err(denial) => return crate::protocol::nacos::reject(&denial),
     };
     let token = session_token.unwrap_or_else(|| TOKEN.to_owned());
     let is_admin = caller
