@@ -22,6 +22,8 @@ use crate::group::Group;
 use crate::session_token::SessionKey;
 
 pub(crate) const TOKEN_PREFIX: &str = "orana_";
+/// Tells a service account from a user of the same name.
+pub(crate) const SERVICE_NAME_PREFIX: &str = "token:";
 /// Memory in KiB and number of passes of Argon2id, as OWASP recommends.
 const HASH_COST: (u32, u32) = (19 << 10, 2);
 
@@ -151,6 +153,14 @@ impl Account {
         Account::decode(state, state.record(Area::Accounts, &[kind.directory(), name])?)
     }
 
+    /// Reads the account with this [`Caller::account_name`](crate::Caller::account_name).
+    pub fn named(state: &State, name: &str) -> Option<Account> {
+        match name.strip_prefix(SERVICE_NAME_PREFIX) {
+            Some(name) => Account::read(state, AccountKind::Service, name),
+            None => Account::read(state, AccountKind::of_user(name), name),
+        }
+    }
+
     /// Like [`Account::read`], with only the credentials that `is_proved` accepts, and `None` if there are none. A forged
     /// proof therefore causes no lookups of groups.
     pub(crate) fn read_proved(
@@ -242,6 +252,12 @@ impl Account {
     /// The highest role in its bindings.
     pub fn role(&self) -> Option<Role> {
         self.bindings.iter().map(|binding| binding.role).max()
+    }
+
+    /// Whether its applications may write the resource.
+    pub fn may_write(&self, namespace: &str, path: &str) -> bool {
+        let mut bindings = self.bindings.iter();
+        bindings.any(|binding| binding.role >= Role::Client && binding.scopes.permit_writing(namespace, path))
     }
 
     /// The password of a user, or the token with which the client of a service account has logged in.

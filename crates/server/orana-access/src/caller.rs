@@ -10,7 +10,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
 use serde::{Deserialize, Serialize};
 
-use crate::account::{Account, AccountKind, AccountStatus};
+use crate::account::{Account, AccountKind, AccountStatus, SERVICE_NAME_PREFIX};
 use crate::binding::{Role, RoleBinding};
 use crate::control::{AccessControl, audit_command, shorten};
 use crate::resources::{self, DirectoryEntry};
@@ -164,7 +164,7 @@ impl Caller {
         let address = (origin.protocol.name(), origin.address.to_canonical().to_string());
         let user = account.as_ref().map(|account| match account.kind {
             AccountKind::User | AccountKind::External => (USER_SCHEME, account.name.clone()),
-            AccountKind::Service => (USER_SCHEME, format!("token:{}", account.name)),
+            AccountKind::Service => (USER_SCHEME, format!("{SERVICE_NAME_PREFIX}{}", account.name)),
         });
         let identities = [address]
             .into_iter()
@@ -270,6 +270,12 @@ impl Caller {
     /// `None` for an anonymous client.
     pub fn account(&self) -> Option<&Account> {
         self.state.account.as_ref()
+    }
+
+    /// The user, or `token:NAME` for a service account; `None` for an anonymous client. Does not allocate.
+    pub fn account_name(&self) -> Option<Arc<str>> {
+        let user = self.identities().iter().find(|one| *one.scheme == *USER_SCHEME)?;
+        Some(user.id.clone())
     }
 
     /// Address and user, for the audit log.

@@ -138,9 +138,10 @@ fn unique_name(state: &State, mut name: String, subject: &str) -> String {
 }
 
 /// The name with the characters that local accounts may have, so that it cannot imitate another one in the audit log.
+/// Chinese characters stay too: unlike Cyrillic or Greek letters, they do not pass for Latin ones.
 fn plain_name(name: &str) -> String {
     let plain = |character: char| match character {
-        'a'..='z' | 'A'..='Z' | '0'..='9' | '.' | '-' | '@' => character,
+        'a'..='z' | 'A'..='Z' | '0'..='9' | '.' | '-' | '@' | '\u{4E00}'..='\u{9FFF}' => character,
         _ => '_',
     };
     name.chars().take(MAX_NAME_CHARS).map(plain).collect()
@@ -222,6 +223,8 @@ mod tests {
             ("1", "renamed", "oidc:ada"),
             ("2", "ada", "oidc:ada~"),
             ("3", "ada~1 (root)\n", "oidc:ada_1__root__"),
+            ("4", "张三", "oidc:张三"),
+            ("5", "\u{430}da\u{202E}", "oidc:_da_"),
         ] {
             let session_token = log_in(&mut state, &person(subject, name));
             let name = open(&state, &session_token, NOW).unwrap().name;

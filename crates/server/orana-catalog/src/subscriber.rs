@@ -31,6 +31,9 @@ const MAX_LABEL_BYTES: usize = 100;
 /// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 
+/// The protocol, address and account of a client.
+type ClientKey = (ProtocolKind, SocketAddr, Option<Arc<str>>);
+
 /// The application and version that a client reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientLabel {
@@ -47,6 +50,8 @@ pub struct Subscriber {
     pub protocol: ProtocolKind,
     /// The client's address. A polling client uses many connections, so its port is its push port, or 0.
     pub address: SocketAddr,
+    /// Tells apart the HTTP clients behind one NAT address. `None` for anonymous clients and for other connections.
+    pub account: Option<Arc<str>>,
     /// The application and version that the client reports.
     pub label: ClientLabel,
     /// The revision up to which the client's list is complete; `i64::MAX` if the list is current.
@@ -98,6 +103,8 @@ pub struct ConfigListener {
     pub protocol: ProtocolKind,
     /// Its connection.
     pub address: SocketAddr,
+    /// Its [account](orana_access::Caller::account_name).
+    pub account: Option<Arc<str>>,
     /// The application and version that the client reports.
     pub label: ClientLabel,
     /// Whether the client has the latest change. A ZooKeeper client counts as current once it sets its watch again.
@@ -153,8 +160,8 @@ impl ClientLabel {
 
 impl Subscriber {
     /// Equal for all subscriptions of one client.
-    pub fn client(&self) -> (ProtocolKind, SocketAddr) {
-        (self.protocol, self.address)
+    pub fn client(&self) -> ClientKey {
+        (self.protocol, self.address, self.account.clone())
     }
 
     /// Whether it has subscribed with `interface=*`. Such a client does not depend on any particular service, so it
@@ -345,7 +352,7 @@ impl Catalog {
 /// A client that polls may have asked several members. Its newest list counts.
 fn by_directory(mut responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
     fn identity(one: &Subscriber) -> impl Ord {
-        (one.client(), &one.service, &one.selector)
+        (one.protocol, one.address, &one.account, &one.service, &one.selector)
     }
     responses.sort_unstable_by(|one, other| {
         let (one, other) = (&one.subscriber, &other.subscriber);
@@ -398,6 +405,7 @@ mod tests {
             subscriber: Subscriber {
                 protocol: ProtocolKind::Dubbo,
                 address: ([10, 0, 0, 1], 1).into(),
+                account: None,
                 label: ClientLabel::default(),
                 revision,
                 lease: None,
@@ -416,6 +424,7 @@ mod tests {
             subscriber: Subscriber {
                 protocol: ProtocolKind::Eureka,
                 address: ([10, 0, 0, 1], 0).into(),
+                account: None,
                 label: ClientLabel::default(),
                 revision,
                 lease: None,
@@ -427,5 +436,10 @@ mod tests {
         let lists = by_directory(vec![following(3), following(9), following(5)], 2);
         let revisions = |list: &Vec<Arc<Subscriber>>| list.iter().map(|one| one.revision).collect::<Vec<_>>();
         assert_eq!(lists.iter().map(revisions).collect::<Vec<_>>(), [vec![], vec![9]]);
+
+        let mut neighbor = following(9);
+        neighbor.subscriber.account = Some("bank".into());
+        let lists = by_directory(vec![following(3), neighbor], 2);
+        assert_eq!(revisions(&lists[1]), [3, 9], "another account is another client");
     }
 }

@@ -254,6 +254,7 @@ impl Operations {
     }
 
     /// The entries that follow the revision `after`.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> OperationResult<AuditStreamPage> {
         let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
         let caller = caller.clone();
@@ -306,6 +307,7 @@ impl Operations {
     }
 
     /// The log is never counted, so a page only names the start of the next one.
+    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     async fn audit_page(
         self: &Arc<Self>,
         caller: &Caller,

@@ -1,4 +1,5 @@
 //! Ends the things that have a time: drains, temporary changes, and records that are no longer needed.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -12,7 +12,9 @@ use orana_catalog::{ConfigId, Service, Snapshot, application_directory};
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId};
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
-use orana_state::{Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, Zxid, is_service_directory, path};
+use orana_state::{
+    AccountId, Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, Zxid, is_service_directory, path,
+};
 
 use crate::inventory::{ServiceRef, may_read_details};
 use crate::{OperationResult, Operations};
@@ -115,7 +117,7 @@ impl InstanceObserver for LastChanges {
         self.mark(host, change.zxid);
     }
 
-    fn path_changed(&self, changed: &str, revision: Zxid) {
+    fn path_changed(&self, changed: &str, revision: Zxid, _: Option<AccountId>) {
         if let Some(config) = ConfigId::of_change(changed) {
             self.mark_config(&config, revision);
         }
@@ -228,6 +230,7 @@ impl Operations {
     }
 
     /// The revision of the last write that passes the filter; 0 if this member has applied none since its start.
+    #[expect(clippy::disallowed_methods, reason = "reads only a revision")]
     pub fn last_change(&self, filter: &ChangeFilter) -> i64 {
         let latest = self.last_changes.latest(filter);
         if !filter.has_audit_log {

@@ -10,6 +10,8 @@
 //! the audit log are in the replicated state. Each member has its own event log and statistics, and `members.rs` joins
 //! them.
 
+// A read that is not limited to the caller must name its filter; see this crate's `clippy.toml`.
+#![cfg_attr(test, allow(clippy::disallowed_methods))]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
 mod accounts;

@@ -100,6 +100,7 @@ fn resident_bytes() -> Option<u64> {
 
 impl Operations {
     /// Lists the members with their load.
+    #[expect(clippy::disallowed_methods, reason = "reads only the time of the last backup")]
     pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> OperationResult<ClusterHealth> {
         let members = self.describe_members().await;
         let last_backup_at = self

@@ -476,6 +476,7 @@ fn check_releases(snapshot: &Snapshot) -> Option<Diagnostic> {
 
 impl Operations {
     /// Shows open ports, defaults in use, and clients that bypass the API.
+    #[expect(clippy::disallowed_methods, reason = "reports counts, and filters the writers")]
     pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> OperationResult<SelfCheck> {
         let policy = self.access.policy();
         let has_administrator = self.has_administrator();
@@ -546,8 +547,11 @@ impl Operations {
                 let ports = &operations.config.ports;
                 diagnostics.push(check_plain_logins(*protocol, ports, snapshot.state(), wall_time()));
             }
-            diagnostics.extend(check_secrets(snapshot.state()));
-            diagnostics.extend(check_imported_sessions(snapshot.state()));
+            // These would tell one team which attacks on the others are worth trying.
+            if caller.sees_everything() {
+                diagnostics.extend(check_secrets(snapshot.state()));
+                diagnostics.extend(check_imported_sessions(snapshot.state()));
+            }
             diagnostics.extend(check_writers(snapshot.state(), &caller, wall_time()));
             diagnostics.extend(check_releases(&snapshot));
             diagnostics.sort_by_key(|diagnostic| diagnostic.level);

@@ -55,6 +55,7 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
 
 impl Operations {
     /// Lists the instances whose clients may have ended.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_suspects(
         self: &Arc<Self>,
         caller: &Caller,
@@ -80,6 +81,7 @@ impl Operations {
     }
 
     /// Takes suspects out of the lists. The leader then ends the leases that no list needs any more.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn release_suspects(
         self: &Arc<Self>,
         caller: &Caller,

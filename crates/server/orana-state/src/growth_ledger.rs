@@ -22,8 +22,8 @@ use crate::tree::acl::ClientIdentity;
 pub(crate) const PAYER_SCHEME: &str = "payer";
 
 /// A hash of an account's name, small enough for every lease to store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct AccountId(u64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct AccountId(u64);
 
 /// Part of a snapshot.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -41,8 +41,15 @@ pub(crate) struct PendingCharge {
     payer: Option<AccountId>,
 }
 
+impl From<AccountId> for u64 {
+    fn from(account: AccountId) -> u64 {
+        account.0
+    }
+}
+
 impl AccountId {
-    fn new(name: &str) -> AccountId {
+    /// The ID of the account that the audit log knows under this name.
+    pub fn new(name: &str) -> AccountId {
         AccountId(xxh3_64(name.as_bytes()))
     }
 
@@ -88,9 +95,24 @@ impl State {
         self.balance(AccountId::new(account))
     }
 
-    /// A hash of the name of the account that pays for a lease. `None` for an anonymous client.
-    pub fn lease_account(&self, lease: LeaseId) -> Option<u64> {
-        self.lease(lease)?.account.map(|account| account.0)
+    /// The account that pays for a lease. `None` for an anonymous client.
+    pub fn lease_account(&self, lease: LeaseId) -> Option<AccountId> {
+        self.lease(lease)?.account
+    }
+
+    /// The account that pays for the first of these leases that has one.
+    pub fn account_of_leases(&self, leases: impl IntoIterator<Item = LeaseId>) -> Option<AccountId> {
+        leases.into_iter().find_map(|lease| self.lease_account(lease))
+    }
+
+    /// The account that causes the events of a command. Call this before the command, which may end its lease.
+    pub(crate) fn causing_account(&self, command: &Command) -> Option<AccountId> {
+        self.payer(command).or_else(|| match &command.action {
+            CommandAction::Hide { lease, .. } | CommandAction::ReportHeartbeatStatus { lease, .. } => {
+                self.lease(*lease)?.account
+            }
+            _ => None,
+        })
     }
 
     fn balance(&self, account: AccountId) -> u64 {
@@ -235,6 +257,34 @@ mod tests {
             by("eve", None, create("/e", 5_000, NodeLifetime::Persistent)),
         );
         state
+    }
+
+    #[test]
+    fn the_end_of_a_lease_is_an_event_of_its_account() {
+        struct Accounts(std::sync::mpsc::Sender<Option<AccountId>>);
+        impl crate::InstanceObserver for Accounts {
+            fn instance_changed(&self, _: &crate::InstanceChange<'_>) {}
+            fn path_changed(&self, _: &str, _: crate::Zxid, account: Option<AccountId>) {
+                self.0.send(account).unwrap();
+            }
+        }
+        let mut state = State::new();
+        let grant = CommandAction::Grant {
+            period_ms: 1_000,
+            secret: [0; 16],
+        };
+        let Ok(CommandEffect::Granted(lease)) = state.apply_command(&Command::of_server(grant), &mut Vec::new()).result
+        else {
+            panic!("no lease");
+        };
+        apply(
+            &mut state,
+            by("ann", Some(lease), create("/a", 0, NodeLifetime::Ephemeral)),
+        );
+        let (sender, accounts) = std::sync::mpsc::channel();
+        let revoke = Command::of_server(CommandAction::Revoke(lease));
+        state.apply_observed(&revoke, &mut Vec::new(), &[Arc::new(Accounts(sender))]);
+        assert_eq!(accounts.try_recv(), Ok(Some(AccountId::new("ann"))));
     }
 
     #[test]

@@ -29,6 +29,7 @@ mod tree;
 
 pub use command::{Command, CommandAction, LogEntry, NodeLifetime, WriteOp};
 pub use fork::is_provisional_revision;
+pub use growth_ledger::AccountId;
 pub use id::{LeaseId, Zxid};
 pub use leases::heartbeat_status::HeartbeatStatus;
 pub use leases::lease::Lease;

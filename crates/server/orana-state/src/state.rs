@@ -169,6 +169,7 @@ impl State {
         }
         self.decisions.clear();
         let start = changes.len();
+        let account = self.causing_account(command);
         let pending_charge = self.prepare_charge(command);
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.
@@ -179,7 +180,7 @@ impl State {
         if let Ok(effect) = &result {
             self.audit_command(command, &changes[start..]);
             if !observers.is_empty() {
-                self.report_instances(command, effect, &changes[start..], observers);
+                self.report_instances(command, account, effect, &changes[start..], observers);
             }
         }
         // Update the derived facts. Each step changes only its own facts and touches the affected entries.

@@ -140,12 +140,14 @@ pub struct RolloutStage {
     pub started_at: Option<Timestamp>,
 }
 
-/// The processes that listen to the config from one IP address. They always get the same version.
+/// The processes of one account that listen to the config from one IP address. An address gets only one version.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct WatchedInstance {
     /// The IP address that they report.
     pub host: String,
+    /// Their user, or `token:NAME` for a service account; `null` if they are anonymous.
+    pub account: Option<String>,
     /// The same number for all instances of one service; `null` if no health endpoint is known at the address. A canary
     /// is compared only with the baseline of its own service.
     pub service_group: Option<usize>,
@@ -208,6 +210,14 @@ impl CheckResult {
 }
 
 impl WatchedInstance {
+    /// Its host, followed by its account in parentheses.
+    pub fn name(&self) -> String {
+        match &self.account {
+            Some(account) => format!("{} ({account})", self.host),
+            None => self.host.clone(),
+        }
+    }
+
     /// The result of its latest check.
     pub fn latest(&self) -> Option<CheckResult> {
         self.checks.last().map(|span| span.result)

@@ -67,7 +67,13 @@ fn registering_at_the_host_of_a_foreign_client_does_not_reveal_its_label() {
         }
         let poll = "GET /nacos/v1/ns/instance/list?namespaceId=prod&serviceName=a&app=classified&udpPort=5555";
         fixture.root.http(fixture.ports.nacos).expect(200, poll, "")?;
-        ensure_hidden(&fixture, &dev, "clients", "classified")
+        ensure_hidden(&fixture, &dev, "clients", "classified")?;
+
+        // Both teams now poll from one address, as they do behind NAT.
+        let poll = "GET /nacos/v1/ns/instance/list?namespaceId=dev&serviceName=a&app=sandbox&udpPort=5555";
+        dev.http(fixture.ports.nacos).expect(200, poll, "")?;
+        let own = json!({"total": 1, "clients": [{"application": "sandbox", "registrations": 1, "subscriptions": 1}]});
+        eventually(TIMEOUT, || ensure_fields(&dev.api().get("clients")?, own.clone()))
     });
 }
 

@@ -11,6 +11,7 @@ mod health_checks;
 mod isolation;
 mod nacos_passwords;
 mod role_bindings;
+mod rollouts;
 mod routes;
 mod same_data;
 mod service_accounts;

@@ -80,6 +80,8 @@ fn only_an_application_keeps_a_short_password() {
         )?;
         PermissionsClient::with_password(fixture.ports, "nacos", "nacos").grpc()?;
         ensure!(root.get("self-check")?.to_string().contains("short password"));
+        let team = fixture.add_user("team", "viewer", "service:shop")?;
+        ensure!(!team.api().get("self-check")?.to_string().contains("short password"));
         root.expect(422, "PUT /v1/users/nacos", json!({"role": "admin"}))
             .map(drop)
     });

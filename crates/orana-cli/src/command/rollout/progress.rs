@@ -19,7 +19,7 @@ fn describe_result(result: Option<CheckResult>) -> &'static str {
         Some(CheckResult::Failed) => "failing",
         Some(CheckResult::TimedOut) => "failing: no response",
         Some(CheckResult::Inconclusive) => "not checked: no usable answer, such as status 404 or 401",
-        Some(CheckResult::NoEndpoint) => "not checked: no HTTP service is registered at this address",
+        Some(CheckResult::NoEndpoint) => "not checked: its account has no HTTP service at this address",
         Some(CheckResult::NotAllowed) => "not checked: outside `health-check-networks`",
         Some(CheckResult::Unreachable) => "not checked: cannot connect",
         Some(CheckResult::Rejected) => "rejected the content",
@@ -142,17 +142,17 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
     let instances = rollout
         .instances
         .iter()
-        .map(|one| (one.host.as_str(), one.canary_since.is_some(), &one.checks));
+        .map(|one| (one.name(), one.canary_since.is_some(), &one.checks));
     let queries = [
-        ("(query)", true, &rollout.canary_query),
-        ("(query)", false, &rollout.baseline_query),
+        ("(query)".to_owned(), true, &rollout.canary_query),
+        ("(query)".to_owned(), false, &rollout.baseline_query),
     ];
     let mut lanes = Vec::from_iter(instances.chain(queries).filter(|(.., checks)| !checks.is_empty()));
     lanes.sort_by_key(|(_, is_canary, _)| !is_canary);
     let rows = lanes.into_iter().map(|(host, is_canary, checks)| {
         let last_failure = checks.iter().rev().find(|span| span.result.is_failure());
         row([
-            &host.to_owned(),
+            &host,
             &if is_canary { "canary" } else { "baseline" }.to_owned(),
             &describe_result(checks.last().map(|span| span.result)).to_owned(),
             &checks.last().map(|span| span.since),

@@ -120,7 +120,7 @@ impl ConfigWatches {
         for config in configs {
             let sources = config.sources(|source| !source.is_listed_by_adapter());
             for listener in sources.iter().flat_map(|source| source.listeners(&config.id)) {
-                let mut client = collector.http_client(listener.protocol, listener.address);
+                let mut client = collector.http_client(listener.protocol, listener.address, listener.account);
                 client.describe(&listener.label);
                 let revision = (!listener.is_current).then_some(0);
                 client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), revision));

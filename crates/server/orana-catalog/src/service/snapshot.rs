@@ -14,7 +14,9 @@ use super::consumers::{any_interface_directory, is_redundant};
 use super::sources::{ListingsByDirectory, ServiceSources, mapped_directories};
 use super::table::ServiceTable;
 use super::{Service, ServiceId, interface_of, sibling};
-use crate::{Access, Catalog, CatalogError, Config, ConfigId, Instance, Listing, check_permissions};
+use crate::{
+    Access, CanaryChange, Catalog, CatalogError, Config, ConfigId, HistoryEntry, Instance, Listing, check_permissions,
+};
 
 /// What the decisions of operators depend on. It keeps a copy of the state, so drop it after the request.
 ///
@@ -117,9 +119,15 @@ impl Snapshot {
     }
 
     /// The state, which is not older than the services. It is not filtered: use it for the details of something that this
-    /// snapshot has returned or checked, and for records that check their own visibility.
+    /// snapshot has returned or checked, and for records that check their own visibility. Clippy rejects a call from an
+    /// operation that does not say which.
     pub fn state(&self) -> &State {
         &self.state
+    }
+
+    /// The revision of the configs and records, which can be later than that of the services.
+    pub fn config_revision(&self) -> i64 {
+        self.state.zxid().0
     }
 
     fn shows(&self, service: &Service) -> bool {
@@ -217,9 +225,34 @@ impl Snapshot {
     /// # Errors
     /// [`CatalogError::Denied`] if it is outside the caller's scopes, or the error of [`Config::read`].
     pub fn config(&self, id: &ConfigId) -> Result<Config, CatalogError> {
+        Ok(Config::read(self.state_for(id)?, id)?)
+    }
+
+    /// The versions of a config, as in [`crate::history`].
+    ///
+    /// # Errors
+    /// As for [`Snapshot::config`].
+    pub fn history(&self, id: &ConfigId) -> Result<Vec<HistoryEntry>, CatalogError> {
+        Ok(crate::history(self.state_for(id)?, id)?)
+    }
+
+    /// The changes to a config's canary releases, as in [`crate::canary_history`].
+    ///
+    /// # Errors
+    /// As for [`Snapshot::config`].
+    pub fn canary_history(&self, id: &ConfigId) -> Result<Vec<CanaryChange>, CatalogError> {
+        Ok(crate::canary_history(self.state_for(id)?, id)?)
+    }
+
+    /// Whether both the scopes and the config's ACL let the caller read its content. Nothing is audited.
+    pub fn shows_content(&self, caller: &Caller, id: &ConfigId) -> bool {
+        self.shows_config(id) && (caller.overrides_acls() || !id.is_protected(&self.state))
+    }
+
+    fn state_for(&self, id: &ConfigId) -> Result<&State, CatalogError> {
         match &self.viewer {
             Some(caller) if !self.shows_config(id) => Err(caller.reject_resource(&id.namespace, &id.path()).into()),
-            _ => Ok(Config::read(&self.state, id)?),
+            _ => Ok(&self.state),
         }
     }
 }

@@ -13,7 +13,7 @@ use orana_core::Timestamp;
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
-use super::{ClientLabel, Query, TOPIC};
+use super::{ClientKey, ClientLabel, Query, TOPIC};
 use crate::{Catalog, ConfigId};
 
 /// What a report says about the subjects that clients follow.
@@ -72,13 +72,15 @@ pub struct DeliveryReceipt {
     pub pending_since: Option<Timestamp>,
 }
 
-/// A connection, or all processes of one host that poll.
+/// A connection, or all processes of one host and account that poll.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ReportedClient {
     /// Its protocol.
     pub protocol: ProtocolKind,
     /// Its connection; port 0 if it polls.
     pub address: SocketAddr,
+    /// The account of the pollers; `None` if they are anonymous, and for a connection.
+    pub account: Option<Arc<str>>,
     /// What it has said about itself.
     pub label: ClientLabel,
     /// The host that it has reported as its own. Behind NAT or a proxy, this differs from `address`.
@@ -118,7 +120,7 @@ pub struct ClientCollector<'s> {
     scope: &'s ClientScope,
     report: ClientReport,
     subject_positions: HashMap<SubscriptionTarget, usize, RandomState>,
-    client_positions: HashMap<(ProtocolKind, SocketAddr), usize, RandomState>,
+    client_positions: HashMap<ClientKey, usize, RandomState>,
 }
 
 /// Adds facts to one client of a [`ClientCollector`].
@@ -138,14 +140,20 @@ impl<'s> ClientCollector<'s> {
         self.scope
     }
 
-    /// The client with this connection, or with port 0 the pollers of a host. It is added if it is new.
+    /// The client with this connection. It is added if it is new.
     pub fn client(&mut self, protocol: ProtocolKind, address: SocketAddr) -> CollectedClient<'_> {
+        self.entry((protocol, address, None))
+    }
+
+    fn entry(&mut self, (protocol, address, account): ClientKey) -> CollectedClient<'_> {
         let address = SocketAddr::new(address.ip().to_canonical(), address.port());
         let clients = &mut self.report.clients;
-        let position = *self.client_positions.entry((protocol, address)).or_insert_with(|| {
+        let key = (protocol, address, account.clone());
+        let position = *self.client_positions.entry(key).or_insert_with(|| {
             clients.push(ReportedClient {
                 protocol,
                 address,
+                account,
                 label: ClientLabel::default(),
                 reported_host: None,
                 lease: None,
@@ -169,13 +177,17 @@ impl<'s> ClientCollector<'s> {
     }
 
     /// The client of an HTTP request. Only a stream of the API keeps its connection.
-    pub(crate) fn http_client(&mut self, protocol: ProtocolKind, address: SocketAddr) -> CollectedClient<'_> {
-        let port = if protocol == ProtocolKind::Http {
-            address.port()
+    pub(crate) fn http_client(
+        &mut self,
+        protocol: ProtocolKind,
+        address: SocketAddr,
+        account: Option<Arc<str>>,
+    ) -> CollectedClient<'_> {
+        if protocol == ProtocolKind::Http && address.port() != 0 {
+            self.client(protocol, address)
         } else {
-            0
-        };
-        self.client(protocol, SocketAddr::new(address.ip(), port))
+            self.entry((protocol, SocketAddr::new(address.ip(), 0), account))
+        }
     }
 }
 

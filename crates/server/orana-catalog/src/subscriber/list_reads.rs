@@ -1,22 +1,20 @@
 //! The subscribers without a connection of their own: HTTP clients that poll lists, or receive them in a stream.
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
 use ahash::RandomState;
-use orana_access::{Caller, ProtocolKind};
+use orana_access::Caller;
 use orana_member::panic_policy::Mutex;
 use orana_state::{LeaseId, ServiceDirectory};
 
 use super::clients::{ClientCollector, SubscriptionTarget};
-use super::{ClientLabel, ClientSubscriptions, POLL_TIMEOUT, Subscriber, SubscriberIndex};
+use super::{ClientKey, ClientLabel, ClientSubscriptions, POLL_TIMEOUT, Subscriber, SubscriberIndex};
 
 /// For the clients that poll. The reads of streams end with their subscriptions.
 const MAX_READS: usize = 500_000;
-
-type ClientKey = (ProtocolKind, SocketAddr);
 
 /// The last list that each HTTP client has received.
 #[derive(Default)]
@@ -94,11 +92,15 @@ impl ListReads {
         // An address gets half of what the others leave.
         let of_address = table.by_address.get(&origin.address).copied().unwrap_or(0);
         let has_room = !read.polls || table.reads + of_address < MAX_READS;
-        let key = (origin.protocol, (origin.address, read.port).into());
+        let key = (
+            origin.protocol,
+            (origin.address, read.port).into(),
+            read.caller.account_name(),
+        );
         if !has_room && !table.by_client.contains_key(&key) {
             return;
         }
-        let client = table.by_client.entry(key).or_insert_with(|| ClientReads {
+        let client = table.by_client.entry(key.clone()).or_insert_with(|| ClientReads {
             caller: read.caller.clone(),
             label: label(),
             lease: read.lease,
@@ -129,10 +131,10 @@ impl ListReads {
     /// The stream of a client has ended.
     pub fn forget(&self, caller: &Caller, port: u16) {
         let origin = caller.origin();
-        let key = (origin.protocol, (origin.address, port).into());
+        let key = (origin.protocol, (origin.address, port).into(), caller.account_name());
         let table = &mut *self.clients.lock();
         for (hash, last) in table.by_client.remove(&key).into_iter().flat_map(|client| client.lists) {
-            table.by_directory.remove(&last.directory_hash, &(key, hash));
+            table.by_directory.remove(&last.directory_hash, &(key.clone(), hash));
         }
     }
 
@@ -141,13 +143,13 @@ impl ListReads {
         table.by_client.retain(|key, client| {
             if client.polls {
                 for (hash, last) in client.lists.extract_if(|_, last| !last.is_recent(now)) {
-                    table.by_directory.remove(&last.directory_hash, &(*key, hash));
+                    table.by_directory.remove(&last.directory_hash, &(key.clone(), hash));
                 }
             }
             !client.lists.is_empty()
         });
         let mut by_address: HashMap<IpAddr, usize, RandomState> = HashMap::default();
-        for ((_, address), client) in table.by_client.iter().filter(|(_, client)| client.polls) {
+        for ((_, address, _), client) in table.by_client.iter().filter(|(_, client)| client.polls) {
             *by_address.entry(address.ip()).or_default() += client.lists.len();
         }
         table.reads = by_address.values().sum();
@@ -182,11 +184,12 @@ impl ListReads {
                 };
                 let subscriptions =
                     found
-                        .entry((*key, last.revision, &last.service))
+                        .entry((key, last.revision, &last.service))
                         .or_insert_with(|| ClientSubscriptions {
                             subscriber: Subscriber {
                                 protocol: key.0,
                                 address: key.1,
+                                account: key.2.clone(),
                                 label: client.label.clone(),
                                 revision: last.revision,
                                 lease: client.lease,
@@ -205,13 +208,13 @@ impl ListReads {
     }
 
     pub(super) fn collect_clients(&self, collector: &mut ClientCollector<'_>, now: Instant) {
-        for ((protocol, address), reads) in &self.clients.lock().by_client {
+        for ((protocol, address, account), reads) in &self.clients.lock().by_client {
             let lists = reads.lists.values();
             let mut lists = lists.filter(|last| reads.is_subscribed(last, now)).peekable();
             if lists.peek().is_none() {
                 continue;
             }
-            let mut client = collector.http_client(*protocol, *address);
+            let mut client = collector.http_client(*protocol, *address, account.clone());
             client.describe(&reads.label);
             if reads.polls {
                 let age = now.saturating_duration_since(reads.first_read_at);

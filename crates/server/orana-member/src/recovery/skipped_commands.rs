@@ -245,7 +245,7 @@ mod tests {
     impl InstanceObserver for PanicAtPoison {
         fn instance_changed(&self, _: &InstanceChange<'_>) {}
 
-        fn path_changed(&self, path: &str, _: orana_state::Zxid) {
+        fn path_changed(&self, path: &str, _: orana_state::Zxid, _: Option<orana_state::AccountId>) {
             assert_ne!(path, "/poison");
         }
     }

@@ -1,4 +1,5 @@
 //! Users, the first administrator, and sessions.
+#![expect(clippy::disallowed_methods, reason = "for administrators, or the caller's account")]
 
 mod bindings;
 mod groups;

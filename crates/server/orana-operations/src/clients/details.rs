@@ -151,6 +151,7 @@ impl ClientSurvey {
 
 impl Operations {
     /// Shows the process of a client with what it registers, subscribes to and owns.
+    #[expect(clippy::disallowed_methods, reason = "the znodes and entries are filtered by caller")]
     pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> OperationResult<ClientDetails> {
         let pages = self.pages(&request);
         let survey = self.survey(caller).await?;

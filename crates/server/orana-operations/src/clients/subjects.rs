@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
+use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget, application_directory};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -138,6 +138,14 @@ fn lists_instances(path: &str) -> bool {
     tree::category_of_directory(path) == Some(Category::Providers) || tree::is_application_directory(path)
 }
 
+/// Whether the providers of a service may be counted. Only the mapping decides, so that the answer does not reveal whether
+/// a hidden application has instances.
+fn maps_only_visible_applications(service: &Service, sees: impl Fn(&str, &str) -> bool) -> bool {
+    let namespace = &service.id.directory().namespace;
+    let mut names = service.mapped_applications.iter();
+    names.all(|name| sees(namespace, &application_directory(name).path))
+}
+
 impl ResolvedSubject {
     fn new(row: ClientUse, revision: i64) -> ResolvedSubject {
         ResolvedSubject {
@@ -195,11 +203,14 @@ impl<'s> SubjectResolver<'s> {
         let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
         // A watch of an interface's directory covers all its versions, so it does not tell which one the client wants.
         let is_exact = name.is_some() || tree::category_of_directory(&directory.path).is_none();
-        // A mapping without metadata can stand for any version.
+        let is_countable = |service: &Service| {
+            maps_only_visible_applications(service, |namespace, path| self.caller.sees(namespace, path))
+        };
+        // A mapping without metadata, or to a hidden application, can stand for any version.
         let has_unconfirmed = self
             .snapshot
             .in_directory(directory)
-            .any(|service| service.unconfirmed > 0);
+            .any(|service| service.unconfirmed > 0 || !is_countable(service));
         let lookup = |id: &ServiceId, providers: usize| {
             NameLookup::of_service(id, providers > 0 || has_unconfirmed).filter(|_| is_exact)
         };
@@ -218,9 +229,7 @@ impl<'s> SubjectResolver<'s> {
         let resolved = subscribed.into_iter().map(|service| {
             let mut row = ClientUse {
                 state: Some(UseState::Current),
-                instances: service
-                    .has_only_visible_providers(self.caller)
-                    .then_some(service.serving),
+                instances: is_countable(service).then_some(service.serving),
                 ..service_use(UseKind::Subscribes, &service.id)
             };
             if !clusters.is_empty() {
@@ -240,6 +249,7 @@ impl<'s> SubjectResolver<'s> {
         resolved.collect()
     }
 
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
         if !self.snapshot.shows_config(id) {
             return None;
@@ -282,6 +292,7 @@ impl<'s> SubjectResolver<'s> {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "`shown_path` filters by caller")]
     fn node(&self, path: &str) -> Vec<ResolvedSubject> {
         if lists_instances(path) {
             return self.lists(&ServiceDirectory::public(path), None, "");
@@ -297,5 +308,27 @@ impl<'s> SubjectResolver<'s> {
             };
             ResolvedSubject::new(row, 0)
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{FixtureNode, snapshot_of_nodes};
+
+    #[test]
+    fn a_hidden_application_is_not_counted_even_if_it_has_no_instances() {
+        let mapping = FixtureNode {
+            path: "/dubbo/mapping/a.Spy".to_owned(),
+            data: Some(b"bank".to_vec()),
+        };
+        let snapshot = snapshot_of_nodes([FixtureNode::of_url("dubbo://h:1/a.Spy"), mapping]);
+        let service = snapshot.named("a.Spy").next().unwrap();
+        for (hidden, expected) in [("/services/bank", false), ("/services/other", true)] {
+            assert_eq!(
+                maps_only_visible_applications(service, |_, path| path != hidden),
+                expected
+            );
+        }
     }
 }

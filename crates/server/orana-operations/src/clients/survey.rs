@@ -12,6 +12,7 @@ use orana_api::diagnosis::NearMatch;
 use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, Snapshot};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
+use orana_state::State;
 
 use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, TYPO_SEARCH_TIME};
 use super::processes::{ClientProcess, join_connections};
@@ -19,6 +20,7 @@ use super::subjects::is_read_by_dubbo;
 use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
 use crate::events::{self, EventQuery};
+use crate::fair_share::{Charge, take_turns};
 use crate::limits::wait_for_turn;
 use crate::reuse::reuse_time;
 use crate::{OperationResult, Operations};
@@ -32,7 +34,7 @@ const MAX_SEARCHED_SERVICES: usize = 100;
 const MAX_SEARCHED_DEPARTURES: usize = 2_000;
 
 pub(crate) struct ClientSurvey {
-    pub(super) table: ClientTable,
+    pub(crate) table: ClientTable,
     pub(super) processes: Vec<ClientProcess>,
     /// One for each process.
     pub(super) requests: Vec<ProcessRequests>,
@@ -165,6 +167,15 @@ impl ClientSurvey {
         positions.map(|(position, _)| &self.table.clients[*position])
     }
 
+    /// Lets the accounts of the requesting processes take turns, because only the first names are searched.
+    fn in_turns<'n>(&self, requests: Vec<(&'n RequestedName, usize)>, state: &State) -> Vec<&'n RequestedName> {
+        let turns = take_turns(requests, |(name, process)| {
+            let leases = self.connections(*process).filter_map(|client| client.lease);
+            Charge::one(state.account_of_leases(leases), name.namespace())
+        });
+        turns.into_iter().map(|(name, _)| name).collect()
+    }
+
     /// Each namespace once for each process that uses it.
     pub(crate) fn namespaces_of_processes(&self) -> impl Iterator<Item = &str> {
         let namespaces = |process| BTreeSet::from_iter(self.connections(process).flat_map(KnownClient::namespaces));
@@ -199,6 +210,7 @@ fn awaited_services(requests: &[ProcessRequests], snapshot: &Snapshot) -> BTreeM
     awaited
 }
 
+#[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
 pub(super) fn add_configs(index: &mut NameIndex, snapshot: &Snapshot) {
     for id in ConfigId::all(snapshot.state(), None) {
         if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && snapshot.shows_config(&id) {
@@ -235,6 +247,7 @@ pub(super) fn may_have_moved(snapshot: &Snapshot, similar: &RequestedName, left_
 
 impl Operations {
     /// Asks all members for their clients, unless a recent survey can be shared.
+    #[expect(clippy::disallowed_methods, reason = "the accounts of leases only order the names")]
     pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> OperationResult<Arc<ClientSurvey>> {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
@@ -249,8 +262,9 @@ impl Operations {
         };
         let (mut survey, snapshot, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
 
-        let requested = survey.mistakes.iter().map(|mistake| &mistake.requested);
-        let departures = self.last_departures(caller, requested).await;
+        let requested = Vec::from_iter(survey.mistakes.iter().map(|one| (&one.requested, one.process)));
+        let requested = survey.in_turns(requested, &self.member.clone_state());
+        let departures = self.last_departures(caller, requested.into_iter()).await;
         for mistake in &survey.mistakes {
             let left_at = departures.get(&mistake.requested);
             let is_lost = left_at.is_some_and(|at| !may_have_moved(&snapshot, &mistake.meant.name, *at));
@@ -260,7 +274,14 @@ impl Operations {
         }
         let lost = &survey.lost;
         survey.mistakes.retain(|mistake| !lost.contains(&mistake.requested));
-        survey.departures = self.last_departures(caller, survey.awaited.keys()).await;
+        let awaited = Vec::from_iter(
+            survey
+                .awaited
+                .iter()
+                .filter_map(|(name, all)| Some((name, *all.first()?))),
+        );
+        let awaited = survey.in_turns(awaited, &self.member.clone_state());
+        survey.departures = self.last_departures(caller, awaited.into_iter()).await;
 
         let survey = Arc::new(survey);
         self.surveys.insert(caller, &survey, Instant::now());
@@ -289,6 +310,7 @@ impl Operations {
             subjects: wanted.values().map(|name| name.name().to_owned()).collect(),
             events: events::REMOVALS.into(),
             limit: MAX_SEARCHED_DEPARTURES,
+            limit_of_a_share: Some(MAX_SEARCHED_DEPARTURES),
             ..EventQuery::default()
         };
         for entry in self.search_events(caller, query).await {

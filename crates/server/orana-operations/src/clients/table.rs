@@ -1,7 +1,7 @@
 //! Joins the reports of the members and the registrations in the state into one list of clients.
 //!
-//! A registration belongs to the connection that holds its lease. Without one, it belongs to its host: HTTP clients
-//! keep no connection, so nothing else ties their renewals to their polls.
+//! A registration belongs to the connection that holds its lease. Without one, it belongs to its host and account: HTTP
+//! clients keep no connection, so nothing else ties their renewals to their polls.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use orana_catalog::{
 };
 use orana_core::Timestamp;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{Address, ClientProtocol, LeaseId};
+use orana_state::{AccountId, Address, ClientProtocol, LeaseId};
 
 use super::near_match::RequestedName;
 use super::processes::ConnectionFacts;
@@ -37,6 +37,8 @@ pub(crate) struct ClientTable {
 
 pub(crate) struct KnownClient {
     key: ClientKey,
+    /// Whether another account has a client with the same protocol and address.
+    has_shared_address: bool,
     kind: ClientKind,
     label: ClientLabel,
     member: Option<String>,
@@ -65,6 +67,8 @@ struct ClientKey {
     host: String,
     /// 0 for all clients of a host that keep no connection.
     port: u16,
+    /// The account of such clients, because teams can share a host or a NAT address.
+    account: Option<AccountId>,
 }
 
 struct ClientSubscription {
@@ -103,6 +107,12 @@ fn unconnected_client(registration: &Registration) -> Option<(Protocol, ClientKi
         Some(ClientProtocol::Eureka) => Some((Protocol::Eureka, ClientKind::Renewal)),
         Some(ClientProtocol::Http) => Some((Protocol::Http, ClientKind::Renewal)),
         Some(ClientProtocol::Import | ClientProtocol::Site) => None,
+    }
+}
+
+impl ClientKey {
+    fn shares_address(&self, other: &ClientKey) -> bool {
+        (self.port, self.protocol, &self.host) == (other.port, other.protocol, &other.host)
     }
 }
 
@@ -172,10 +182,10 @@ impl ClientTable {
         let readable = |service: &&Arc<Service>| may_read_details(service, caller);
         for service in snapshot.services().filter(readable) {
             for (position, instance) in service.instances.iter().enumerate() {
-                builder.add_instance(service, position, instance, UseKind::Registers);
+                builder.add_instance(snapshot, service, position, instance, UseKind::Registers);
             }
             for (position, instance) in service.registered_consumers.iter().enumerate() {
-                builder.add_instance(service, position, instance, UseKind::Calls);
+                builder.add_instance(snapshot, service, position, instance, UseKind::Calls);
             }
         }
         let mut clients = builder.clients;
@@ -183,9 +193,18 @@ impl ClientTable {
             clients.retain(|client| !client.is_idle());
         }
         clients.sort_by_cached_key(|client| {
-            let ClientKey { protocol, host, port } = client.key.clone();
-            (host.parse::<IpAddr>().ok(), host, protocol, port)
+            let ClientKey {
+                protocol,
+                host,
+                port,
+                account,
+            } = client.key.clone();
+            (host.parse::<IpAddr>().ok(), host, protocol, port, account)
         });
+        for at_address in clients.chunk_by_mut(|one, other| one.key.shares_address(&other.key)) {
+            let is_shared = at_address.len() > 1;
+            at_address.iter_mut().for_each(|one| one.has_shared_address = is_shared);
+        }
         ClientTable {
             clients,
             unresponsive_members,
@@ -217,6 +236,7 @@ impl TableBuilder {
         *self.by_key.entry(key).or_insert_with_key(|key| {
             clients.push(KnownClient {
                 key: key.clone(),
+                has_shared_address: false,
                 kind,
                 label: ClientLabel::default(),
                 member: None,
@@ -235,7 +255,7 @@ impl TableBuilder {
         let resolve = |subject| resolver.resolve(subject).into_iter().map(Arc::new).collect();
         let subjects: Vec<Vec<Arc<ResolvedSubject>>> = report.subjects.iter().map(resolve).collect();
         for reported in report.clients {
-            // Anyone can register an instance at the host of another team's poller, and would then get its label.
+            // Anonymous pollers are merged with the anonymous instances of their host, which would reveal their label.
             let mut followed = reported
                 .subscriptions
                 .iter()
@@ -247,6 +267,7 @@ impl TableBuilder {
                 protocol: describe_protocol_kind(reported.protocol),
                 host: reported.address.ip().to_canonical().to_string(),
                 port: reported.address.port(),
+                account: reported.account.as_deref().map(AccountId::new),
             };
             let position = self.position(key, kind_of_connection(reported.protocol, reported.address.port()));
             self.by_lease.extend(reported.lease.map(|lease| (lease, position)));
@@ -275,12 +296,19 @@ impl TableBuilder {
         }
     }
 
-    fn add_instance(&mut self, service: &Arc<Service>, position: usize, instance: &Instance, kind: UseKind) {
+    fn add_instance(
+        &mut self,
+        snapshot: &Snapshot,
+        service: &Arc<Service>,
+        position: usize,
+        instance: &Instance,
+        kind: UseKind,
+    ) {
         for registration in &instance.registrations {
             let Some(lease) = registration.lease else {
                 continue;
             };
-            let Some(owner) = self.owner(service, instance, registration, lease) else {
+            let Some(owner) = self.owner(snapshot, service, instance, registration, lease) else {
                 continue;
             };
             let client = &mut self.clients[owner];
@@ -299,8 +327,10 @@ impl TableBuilder {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the snapshot has returned the instance")]
     fn owner(
         &mut self,
+        snapshot: &Snapshot,
         service: &Service,
         instance: &Instance,
         registration: &Registration,
@@ -324,6 +354,7 @@ impl TableBuilder {
                 protocol,
                 host,
                 port: 0,
+                account: snapshot.state().lease_account(lease),
             },
             kind,
         ))
@@ -332,7 +363,11 @@ impl TableBuilder {
 
 impl KnownClient {
     pub(crate) fn id(&self) -> String {
-        format!("{}-{}", self.key.protocol, self.address())
+        let id = format!("{}-{}", self.key.protocol, self.address());
+        match self.key.account {
+            Some(account) if self.has_shared_address => format!("{id}-{:x}", u64::from(account)),
+            _ => id,
+        }
     }
 
     fn address(&self) -> Address<'_> {

@@ -41,6 +41,7 @@ fn mapped_directories(service: &Service) -> impl Iterator<Item = ServiceDirector
 
 impl DrainForecast {
     /// `answering` has the names of the sites whose links answer now. Blocks.
+    #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
     pub(super) fn new(snapshot: &Snapshot, targets: Vec<DrainTarget>, answering: &BTreeSet<String>) -> DrainForecast {
         let mut forecast = DrainForecast {
             targets,
@@ -78,6 +79,7 @@ impl DrainForecast {
         interfaces
     }
 
+    #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
     fn try_drain(&self, snapshot: &Snapshot, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
         let mut state = snapshot.state().clone();
         let mut actions = Vec::new();

@@ -62,6 +62,7 @@ fn drain_sequence(state: &State) -> Zxid {
 }
 
 /// The change that ends the drain with this id.
+#[expect(clippy::disallowed_methods, reason = "builds a command, not a response")]
 pub(crate) fn end_of_drain(snapshot: &Snapshot, id: &str, removal: RecordWrite) -> AuditedChange {
     let records = vec![removal];
     match DrainRecord::read(snapshot.state(), id) {
@@ -103,6 +104,7 @@ fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> Operatio
 
 impl Operations {
     /// Lists the drained addresses.
+    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
     pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> OperationResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
         let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
@@ -123,6 +125,7 @@ impl Operations {
 
     /// A drain hides every instance that registers at its address later. An account that is limited to some namespaces
     /// therefore drains in only one of them, and instances at that address in the others do not concern it.
+    #[expect(clippy::disallowed_methods, reason = "`is_own_instance` filters by caller")]
     async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> OperationResult<DrainTarget> {
         if target.namespace.is_some() || caller.may_write_in("*") {
             return Ok(target);
@@ -156,6 +159,7 @@ impl Operations {
     }
 
     /// Ignores the address and the namespace of `request`.
+    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
     async fn drain(
         self: &Arc<Self>,
         caller: &Caller,
@@ -197,6 +201,7 @@ impl Operations {
     }
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let address = self.find_drain(caller, &target).await?;
@@ -216,6 +221,7 @@ impl Operations {
     }
 
     /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
+    #[expect(clippy::disallowed_methods, reason = "`find` filters by caller")]
     async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> OperationResult<String> {
         if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
             return Ok(id);
@@ -235,6 +241,7 @@ impl Operations {
     }
 
     /// Lists a drained address again.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let snapshot = self.catalog.unrestricted_view().await?;
@@ -263,6 +270,7 @@ impl Operations {
 
     /// The drains of an address, of its host, of its site, or of the addresses of a host, that hold in a namespace or
     /// in any.
+    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
     pub(crate) async fn drains_at(
         &self,
         caller: &Caller,
@@ -289,6 +297,7 @@ impl Operations {
         Ok(found)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
     async fn decide_drain(
         self: &Arc<Self>,
         snapshot: &Snapshot,

@@ -204,6 +204,7 @@ impl Operations {
     }
 
     /// The subscribers at this site.
+    #[expect(clippy::disallowed_methods, reason = "names only the drain's own consumers")]
     pub(super) async fn describe_consumers(
         &self,
         drain: &DrainRecord,
@@ -232,6 +233,7 @@ impl Operations {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(super) async fn describe_progress(
         &self,
         caller: &Caller,
@@ -291,6 +293,7 @@ impl Operations {
     }
 
     /// The reason why a drain is over. `now` is the [expiry time](orana_member::MemberHandle::expiry_time).
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) async fn drain_end_reason(
         &self,
         drain: &DrainRecord,
@@ -343,6 +346,7 @@ mod tests {
         let subscriber = |revision: &i64| Subscriber {
             protocol: ProtocolKind::Nacos,
             address: ([10, 0, 0, 1], 1).into(),
+            account: None,
             label: Default::default(),
             revision: *revision,
             lease: None,

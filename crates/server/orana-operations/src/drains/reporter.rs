@@ -1,5 +1,6 @@
 //! Reports to each site that this site follows how far that site's drains have progressed here. It runs on the leader,
 //! alongside the link. Without an open drain, it sends one small request every 20 seconds.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

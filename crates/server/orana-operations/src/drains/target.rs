@@ -69,6 +69,7 @@ impl DrainTarget {
     /// The drain that this caller gets. A drain also hides the instances that register at its address later, so an
     /// account that may change only some services gets one that is confined to those that it has there now. It continues
     /// a confined drain that it may change, so that a deployment and an operator do not end up with two.
+    #[expect(clippy::disallowed_methods, reason = "`is_writable` filters by caller")]
     pub(super) fn confined_for(&self, snapshot: &Snapshot, caller: &Caller) -> DrainTarget {
         let mut target = self.unconfined();
         let writes_all_services = match &self.namespace {

@@ -11,17 +11,19 @@ use std::time::{Duration, Instant};
 
 use orana_api::timeline::Delivery;
 use orana_catalog::{Catalog, ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
+use orana_core::NamespaceId;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
-use orana_state::{ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
+use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::recent_log::RecentLog;
 use super::store::service_id;
+use crate::fair_share::{Charge, QueueShares, take_turns, truncate_fairly};
 
 const MAX_RECORDS: usize = 5_000;
 /// Of the changes between two rounds.
-const MAX_NEW_CHANGES: usize = 256;
+const MAX_NEW_CHANGES: usize = 512;
 const MAX_TRACKED_CHANGES: usize = 4_096;
 const MAX_SAMPLES_PER_ROUND: usize = 32;
 /// The pause after a round is this many times as long as the round.
@@ -43,11 +45,12 @@ pub(crate) struct DeliveryRecord {
     pub(super) service_id: Option<String>,
     pub(super) config: Option<ConfigId>,
     pub(super) delivery: Delivery,
+    account: Option<AccountId>,
 }
 
 pub(crate) struct DeliveryLog {
     log: RecentLog<DeliveryRecord>,
-    new_changes: Mutex<Vec<TrackedChange>>,
+    new_changes: Mutex<(Vec<TrackedChange>, QueueShares)>,
     sampler: Mutex<Sampler>,
 }
 
@@ -65,6 +68,7 @@ enum ChangedSubject {
 
 struct TrackedChange {
     revision: i64,
+    account: Option<AccountId>,
     subject: ChangedSubject,
     started_at: Instant,
     next_sample_at: Instant,
@@ -130,6 +134,14 @@ fn is_affected(config: &Config, listener: &ConfigListener, revision: i64) -> boo
 }
 
 impl TrackedChange {
+    fn charge(&self) -> Charge<'_> {
+        match &self.subject {
+            ChangedSubject::Service(id) => Charge::one(self.account, &id.namespace),
+            ChangedSubject::Config(id) => Charge::one(self.account, &id.namespace),
+        }
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     fn receivers(&self, catalog: &Catalog, member: &MemberHandle) -> Vec<Receiver> {
         match &self.subject {
             ChangedSubject::Service(id) => {
@@ -186,6 +198,7 @@ impl TrackedChange {
                 ChangedSubject::Service(_) => None,
             },
             delivery,
+            account: self.account,
         })
     }
 }
@@ -193,38 +206,44 @@ impl TrackedChange {
 impl InstanceObserver for DeliveryLog {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
         if change.origin != ChangeOrigin::Provisional && orana_state::drain::applies_to(change.directory) {
-            self.track(change.zxid, || {
+            self.track(change.zxid, change.account, || {
                 let id = service_id(change.namespace, change.directory, change.variant);
                 Some(ChangedSubject::Service(id))
             });
         }
     }
 
-    fn path_changed(&self, path: &str, revision: Zxid) {
-        self.track(revision, || ConfigId::of_change(path).map(ChangedSubject::Config));
+    fn path_changed(&self, path: &str, revision: Zxid, account: Option<AccountId>) {
+        self.track(revision, account, || {
+            ConfigId::of_change(path).map(ChangedSubject::Config)
+        });
     }
 }
 
 impl DeliveryLog {
     pub(crate) fn open(directory: &Path) -> DeliveryLog {
         DeliveryLog {
-            log: RecentLog::open(directory.join("deliveries.jsonl"), MAX_RECORDS),
+            log: RecentLog::open(directory.join("deliveries.jsonl"), MAX_RECORDS, |record| {
+                Charge::one(record.account, NamespaceId::owner_of(&record.namespace))
+            }),
             new_changes: Mutex::default(),
             sampler: Mutex::default(),
         }
     }
 
     /// Called while the state is locked. Under load, it returns before `subject` allocates anything.
-    fn track(&self, revision: Zxid, subject: impl FnOnce() -> Option<ChangedSubject>) {
-        let mut changes = self.new_changes.lock();
-        let Some(subject) = (changes.len() < MAX_NEW_CHANGES).then(subject).flatten() else {
+    fn track(&self, revision: Zxid, account: Option<AccountId>, subject: impl FnOnce() -> Option<ChangedSubject>) {
+        let (changes, shares) = &mut *self.new_changes.lock();
+        let Some(subject) = shares.has_room(account, MAX_NEW_CHANGES).then(subject).flatten() else {
             return;
         };
         let mut of_command = changes.iter().rev().take_while(|change| change.revision == revision.0);
         if !of_command.any(|change| change.subject == subject) {
             let now = Instant::now();
+            shares.add(account, 1);
             changes.push(TrackedChange {
                 revision: revision.0,
+                account,
                 subject,
                 started_at: now,
                 next_sample_at: now,
@@ -236,7 +255,7 @@ impl DeliveryLog {
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         let sampler = self.sampler.lock();
         let has_work =
-            !self.new_changes.lock().is_empty() || sampler.changes.iter().any(|one| one.next_sample_at <= now);
+            !self.new_changes.lock().0.is_empty() || sampler.changes.iter().any(|one| one.next_sample_at <= now);
         has_work && sampler.resumes_at.is_none_or(|at| at <= now)
     }
 
@@ -244,12 +263,13 @@ impl DeliveryLog {
     pub(crate) fn sample(&self, catalog: &Catalog, member: &MemberHandle) {
         let started_at = Instant::now();
         let mut changes = std::mem::take(&mut self.sampler.lock().changes);
-        // While the table is full, the queue stays full, so that further changes cost nothing.
-        if changes.len() + MAX_NEW_CHANGES <= MAX_TRACKED_CHANGES {
-            changes.append(&mut self.new_changes.lock());
-        }
+        changes.extend(std::mem::take(&mut *self.new_changes.lock()).0);
+        truncate_fairly(&mut changes, MAX_TRACKED_CHANGES, TrackedChange::charge);
         changes.sort_by_key(|change| change.next_sample_at);
         let due = changes.partition_point(|change| change.next_sample_at <= started_at);
+        let later = changes.split_off(due);
+        changes = take_turns(changes, TrackedChange::charge);
+        changes.extend(later);
         let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| {
             change.sample(catalog, member)
         });
@@ -285,6 +305,24 @@ mod tests {
             assert_eq!(is_over, position + 1 == samples.len(), "{age}");
         }
         (progress.delivery, Vec::from_iter(progress.late))
+    }
+
+    #[test]
+    fn a_flood_of_changes_does_not_displace_the_delivery_of_another_account() {
+        let directory = tempfile::tempdir().unwrap();
+        let deliveries = DeliveryLog::open(directory.path());
+        for revision in 1..=1_000 {
+            let account = AccountId::new(if revision == 1_000 { "ann" } else { "eve" });
+            deliveries.path_changed("/dubbo/config/G/pay", Zxid(revision), Some(account));
+        }
+        let record_last = || {
+            let mut change = deliveries.new_changes.lock().0.pop().unwrap();
+            change.progress.delivery.notified = 1;
+            change.into_record().unwrap()
+        };
+        deliveries.log.append(&[record_last()]).unwrap();
+        deliveries.log.append(&vec![record_last(); 2 * MAX_RECORDS]).unwrap();
+        assert_eq!(deliveries.find(&BTreeSet::from([1_000])).len(), 1);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 
 use super::recent_log::RecentLog;
+use crate::fair_share::Charge;
 
 const MAX_EVENTS: usize = 200;
 
@@ -42,7 +43,7 @@ fn advance(previous: Standing, mut current: Standing) -> (Standing, Vec<MemberEv
 impl MemberLog {
     pub(crate) fn open(directory: &Path) -> MemberLog {
         MemberLog {
-            log: RecentLog::open(directory.join("member.jsonl"), MAX_EVENTS),
+            log: RecentLog::open(directory.join("member.jsonl"), MAX_EVENTS, |_| Charge::one(None, "")),
             previous: Mutex::default(),
         }
     }

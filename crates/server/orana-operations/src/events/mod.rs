@@ -20,6 +20,7 @@ use orana_member::wall_time;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 
+use crate::fair_share::truncate_fairly;
 use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
 
@@ -154,13 +155,14 @@ impl Operations {
     }
 
     /// The entries of all members that the caller may see, the newest one first.
+    #[expect(clippy::disallowed_methods, reason = "reads only ACLs")]
     pub(crate) async fn search_events(&self, caller: &Caller, mut query: EventQuery) -> Vec<StoredEvent<String>> {
         query.scopes = caller
             .reading_bindings()
             .map(|binding| binding.scopes.clone())
             .collect();
         let limit = query.limit;
-        let is_shared = query.limit_of_a_namespace.is_some();
+        let is_shared = query.limit_of_a_share.is_some();
         let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Events(query)).await;
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
         if !caller.overrides_acls() {
@@ -169,7 +171,7 @@ impl Operations {
         }
         let mut entries = order::join_entries(entries);
         if is_shared {
-            retention::truncate_fairly(&mut entries, limit);
+            truncate_fairly(&mut entries, limit, StoredEvent::charge);
         } else {
             entries.truncate(limit);
         }
@@ -206,6 +208,7 @@ mod tests {
                 port: 1,
                 client: ["ann", "ann", "ann"].map(str::to_owned),
                 origin: ChangeOrigin::Log,
+                account: None,
             };
             hide_drain_author(&mut entry, viewer);
             assert_eq!(entry.client, [expected; 3], "{event:?} {viewer}");

@@ -75,6 +75,7 @@ mod tests {
             host: "h".to_owned(),
             port,
             client: Default::default(),
+            account: None,
             origin: match revision {
                 0 => ChangeOrigin::Provisional,
                 _ => ChangeOrigin::Log,

@@ -1,6 +1,5 @@
 //! A short list of records that one member keeps in memory and in a file of JSON lines.
 
-use std::collections::VecDeque;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -9,12 +8,16 @@ use orana_member::panic_policy::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::fair_share::{Charge, truncate_fairly};
+
 /// The file is not flushed, so a power failure can lose its end.
 pub(super) struct RecentLog<T> {
     path: PathBuf,
+    /// The log grows to twice this many records, and is then trimmed to it.
     capacity: usize,
+    charge_of: fn(&T) -> Charge<'_>,
     /// The oldest one first.
-    records: Mutex<VecDeque<T>>,
+    records: Mutex<Vec<T>>,
     /// The number of lines in the file. Its lock is held during a write, so that a slow disk blocks no reader.
     lines: Mutex<usize>,
 }
@@ -31,18 +34,27 @@ fn encode<'r, T: Serialize + 'r>(records: impl Iterator<Item = &'r T>) -> io::Re
 
 impl<T: Clone + Serialize + DeserializeOwned> RecentLog<T> {
     /// Reads the file if there is one, and skips torn lines.
-    pub(super) fn open(path: PathBuf, capacity: usize) -> RecentLog<T> {
+    pub(super) fn open(path: PathBuf, capacity: usize, charge_of: fn(&T) -> Charge<'_>) -> RecentLog<T> {
         let bytes = fs::read(&path).unwrap_or_default();
         let lines = bytes.split(|byte| *byte == b'\n');
-        let mut records = VecDeque::from_iter(lines.filter_map(|line| serde_json::from_slice(line).ok()));
+        let records = Vec::from_iter(lines.filter_map(|line| serde_json::from_slice(line).ok()));
         let lines = Mutex::new(records.len());
-        records.drain(..records.len().saturating_sub(capacity));
-        RecentLog {
+        let log = RecentLog {
             path,
             capacity,
+            charge_of,
             records: Mutex::new(records),
             lines,
-        }
+        };
+        log.trim();
+        log
+    }
+
+    fn trim(&self) {
+        let mut records = self.records.lock();
+        records.reverse();
+        truncate_fairly(&mut records, self.capacity, self.charge_of);
+        records.reverse();
     }
 
     /// The matching records, the newest one first.
@@ -54,18 +66,17 @@ impl<T: Clone + Serialize + DeserializeOwned> RecentLog<T> {
     /// Blocks. The records stay in memory if the file cannot be written.
     pub(super) fn append(&self, added: &[T]) -> io::Result<()> {
         let mut lines = self.lines.lock();
-        {
-            let mut records = self.records.lock();
-            records.extend(added.iter().cloned());
-            let excess = records.len().saturating_sub(self.capacity);
-            records.drain(..excess);
+        self.records.lock().extend_from_slice(added);
+        *lines += added.len();
+        let is_full = *lines > 2 * self.capacity;
+        if is_full {
+            self.trim();
         }
         // The data directory itself must not be created again after an operator has removed it.
         if let Some(directory) = self.path.parent().filter(|directory| !directory.exists()) {
             fs::create_dir(directory)?;
         }
-        if *lines + added.len() <= 2 * self.capacity {
-            *lines += added.len();
+        if !is_full {
             let mut file = OpenOptions::new().append(true).create(true).open(&self.path)?;
             return file.write_all(&encode(added.iter())?);
         }
@@ -86,7 +97,7 @@ mod tests {
     fn the_newest_records_survive_a_restart_and_a_torn_line() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("events/log.jsonl");
-        let open = || RecentLog::<Vec<u32>>::open(path.clone(), 3);
+        let open = || RecentLog::<Vec<u32>>::open(path.clone(), 3, |_| Charge::one(None, ""));
         let log = open();
         (1..=20).for_each(|number| log.append(&[vec![number]]).unwrap());
         assert!(fs::read_to_string(&path).unwrap().lines().count() <= 7);

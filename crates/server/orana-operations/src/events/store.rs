@@ -1,7 +1,7 @@
 //! The files of the event log.
 //!
 //! Each member writes the changes that it applies into numbered files, and deletes the oldest file at the
-//! limit. A share of each namespace's entries then moves to the reserve file. The files are not flushed,
+//! limit. A share of each account's entries then moves to the reserve file. The files are not flushed,
 //! because the other members have the same entries.
 
 use std::cmp::Reverse;
@@ -21,12 +21,13 @@ use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{
-    Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceDirectory, ServiceVariant,
+    AccountId, Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceDirectory, ServiceVariant,
 };
 use serde::{Deserialize, Serialize};
 
 use super::blocks::{EventBlock, decode_entries, subject_hash};
-use super::retention::{compact, truncate_fairly};
+use super::retention::compact;
+use crate::fair_share::{Charge, QueueShares, truncate_fairly};
 use crate::search_words::SearchWords;
 
 const FILES: usize = 32;
@@ -36,7 +37,7 @@ const RESERVE: u64 = 0;
 const RESERVE_FILES: usize = 2;
 const FLUSH_BYTES: usize = 256 << 10;
 const FLUSH_INTERVAL: Duration = Duration::from_millis(250);
-/// Further entries are dropped while the disk hangs.
+/// Further entries of an account are dropped while the disk hangs. All accounts together get twice as much.
 const MAX_PENDING_BYTES: usize = 16 << 20;
 const MAX_DRAINED_INSTANCES: usize = 2_000;
 
@@ -59,6 +60,8 @@ pub(crate) struct StoredEvent<T> {
     /// User, protocol adapter and address.
     pub(super) client: [T; 3],
     pub(super) origin: ChangeOrigin,
+    /// Who pays for the entry.
+    pub(crate) account: Option<AccountId>,
 }
 
 /// Selects the newest entries.
@@ -75,8 +78,8 @@ pub(crate) struct EventQuery {
     pub(crate) from: Option<Timestamp>,
     pub(crate) to: Option<Timestamp>,
     pub(crate) limit: usize,
-    /// Keeps a busy namespace from displacing the entries of the others. The namespaces then also share `limit`.
-    pub(crate) limit_of_a_namespace: Option<usize>,
+    /// For one account in one namespace, so that it cannot displace the entries of others. They then also share `limit`.
+    pub(crate) limit_of_a_share: Option<usize>,
     /// Limits the search to the newest files.
     pub(crate) max_files: Option<usize>,
     /// One of these must permit reading an entry, so that other teams' entries do not use up the limit. Empty for all.
@@ -97,6 +100,7 @@ pub(crate) struct EventLog {
 #[derive(Default)]
 struct PendingEntries {
     encoded: Vec<u8>,
+    shares: QueueShares,
     /// The time of the first one.
     since: Timestamp,
 }
@@ -130,14 +134,21 @@ impl InstanceObserver for EventLog {
             port: change.address.port,
             client,
             origin: change.origin,
+            account: change.account,
         };
         let mut pending = self.pending.lock();
         if pending.encoded.is_empty() {
             pending.since = change.at;
         }
-        if pending.encoded.len() < MAX_PENDING_BYTES.min(self.max_bytes) {
+        if pending
+            .shares
+            .has_room(change.account, 2 * MAX_PENDING_BYTES.min(self.max_bytes))
+        {
+            let start = pending.encoded.len();
             // Writing to memory cannot fail.
             let _ = postcard::to_io(&entry, &mut pending.encoded);
+            let size = pending.encoded.len() - start;
+            pending.shares.add(change.account, size);
         }
     }
 }
@@ -161,7 +172,7 @@ impl EventLog {
 
     pub(crate) fn flush(&self) {
         let mut writer = self.writer.lock();
-        let bytes = std::mem::take(&mut self.pending.lock().encoded);
+        let bytes = std::mem::take(&mut *self.pending.lock()).encoded;
         if !bytes.is_empty()
             && let Err(error) = self.write(&mut writer, &bytes)
             && writer.warnings.admit((), Instant::now()).is_some()
@@ -259,10 +270,12 @@ impl EventLog {
         let exists = |number: &u64| files.iter().any(|(other, _)| other == number);
         self.blocks.lock().retain(|number, _| exists(number));
         let mut found = Vec::new();
-        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         let mut has_room = |entry: &&StoredEvent<&str>| {
-            query.limit_of_a_namespace.is_none_or(|limit| {
-                let count = counts.entry(entry.client_namespace().to_owned()).or_default();
+            query.limit_of_a_share.is_none_or(|limit| {
+                let count = counts
+                    .entry((entry.account, entry.client_namespace().to_owned()))
+                    .or_default();
                 *count += 1;
                 *count <= limit
             })
@@ -286,19 +299,19 @@ impl EventLog {
                 let matching: Vec<_> = entries.filter(matches).collect();
                 let newest = matching.iter().rev().filter(&mut has_room).take(query.limit);
                 found.extend(newest.map(StoredEvent::to_owned));
-                if query.limit_of_a_namespace.is_none() && found.len() >= query.limit {
+                if query.limit_of_a_share.is_none() && found.len() >= query.limit {
                     found.truncate(query.limit);
                     return found;
                 }
                 if found.len() / 2 > query.limit {
-                    truncate_fairly(&mut found, query.limit);
+                    truncate_fairly(&mut found, query.limit, StoredEvent::charge);
                 }
             }
             if blocks.first().is_some_and(|first| Some(first.starts_at) < query.from) {
                 break;
             }
         }
-        truncate_fairly(&mut found, query.limit);
+        truncate_fairly(&mut found, query.limit, StoredEvent::charge);
         found
     }
 
@@ -389,7 +402,12 @@ impl<T: AsRef<str>> StoredEvent<T> {
             host: own(&self.host),
             client: self.client.each_ref().map(own),
             origin: self.origin,
+            account: self.account,
         }
+    }
+
+    pub(crate) fn charge(&self) -> Charge<'_> {
+        Charge::one(self.account, self.client_namespace())
     }
 
     /// The namespace in the words of clients.
@@ -457,6 +475,7 @@ mod tests {
                 origin,
                 is_superseded: false,
                 identities: &[],
+                account: None,
             });
         }
         event_log.flush();
@@ -499,6 +518,7 @@ mod tests {
                 origin: ChangeOrigin::Log,
                 is_superseded: false,
                 identities: &[],
+                account: None,
             });
             if is_rare {
                 expected.insert(0, port);
@@ -510,8 +530,13 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_in_other_namespaces_does_not_displace_a_crash() {
-        for (flooder, namespaces) in [("", 1), ("", 10), ("dev", 2_000)] {
+    fn a_flood_of_another_account_or_namespace_does_not_displace_a_crash() {
+        for (flooder, namespaces, of_ann) in [
+            ("ann", 1, "prod"),
+            ("ann", 10, "prod"),
+            ("eve", 2_000, "prod"),
+            ("eve", 1, "dev0"),
+        ] {
             let directory = tempfile::tempdir().unwrap();
             let event_log = EventLog::new(directory.path().join("events"), 32_000);
             let add = |namespace: &str, user: &str, event| {
@@ -525,7 +550,8 @@ mod tests {
                     group: "",
                     host: "h",
                     port: 1,
-                    client: [user, "", ""],
+                    client: [""; 3],
+                    account: Some(AccountId::new(user)),
                     origin: ChangeOrigin::Log,
                 };
                 postcard::to_io(&entry, &mut event_log.pending.lock().encoded).unwrap();
@@ -533,17 +559,17 @@ mod tests {
             };
             let query = EventQuery {
                 limit: 2 * (namespaces + 1),
-                limit_of_a_namespace: Some(4),
+                limit_of_a_share: Some(4),
                 ..EventQuery::default()
             };
-            add("prod", "ann", InstanceEvent::Registered);
-            add("prod", "", InstanceEvent::Expired);
+            add(of_ann, "ann", InstanceEvent::Registered);
+            add(of_ann, "ann", InstanceEvent::Expired);
             for number in 1..=2_000 {
                 add(&format!("dev{}", number % namespaces), flooder, InstanceEvent::Closed);
                 if number % 500 == 0 {
                     let found = event_log.search(&query);
-                    let of_prod = found.iter().filter(|entry| entry.namespace == "prod");
-                    let events = Vec::from_iter(of_prod.map(|entry| entry.event));
+                    let quiet = found.iter().filter(|entry| entry.event != InstanceEvent::Closed);
+                    let events = Vec::from_iter(quiet.map(|entry| entry.event));
                     assert_eq!(
                         events,
                         [InstanceEvent::Expired, InstanceEvent::Registered],
@@ -574,6 +600,7 @@ mod tests {
                 origin: Default::default(),
                 is_superseded: false,
                 identities: &[],
+                account: None,
             });
             event_log.flush();
         }

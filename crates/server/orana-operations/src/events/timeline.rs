@@ -160,6 +160,7 @@ fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
 
 impl Operations {
     /// Lists the newest events of all types.
+    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> OperationResult<Timeline> {
         let pages = self.pages(&request);
         let limit = pages.size()?;

@@ -69,9 +69,16 @@ impl GateSubject {
 
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
-    fn resolve(snapshot: &Snapshot, namespace: &str, service: Option<&str>) -> OperationResult<GateSubject> {
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
+    fn resolve(
+        snapshot: &Snapshot,
+        caller: &Caller,
+        namespace: &str,
+        service: Option<&str>,
+    ) -> OperationResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
-        let has_gate = snapshot.state().record(Area::ReadinessGates, &subject.key()).is_some();
+        let has_gate =
+            subject.is_visible(caller) && snapshot.state().record(Area::ReadinessGates, &subject.key()).is_some();
         let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(snapshot)) else {
             return Ok(subject);
         };
@@ -219,6 +226,7 @@ fn held_instances(snapshot: &Snapshot, caller: &Caller) -> BTreeMap<[String; 2],
 
 impl Operations {
     /// Lists the readiness gates, and the instances that they hold.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> OperationResult<GateList> {
         let snapshot = self.catalog.view(caller).await?;
         let state = snapshot.state();
@@ -251,7 +259,7 @@ impl Operations {
     /// Sets the readiness gate of a service or a namespace.
     pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> OperationResult<GateResult> {
         let snapshot = self.catalog.view(caller).await?;
-        let subject = GateSubject::resolve(&snapshot, &request.namespace, request.service.as_deref())?;
+        let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         let write = to_policy(request.settings)?.put(&subject.key());
         let written = self.write_records(caller, subject.note(false), vec![write]).await?;
@@ -263,9 +271,10 @@ impl Operations {
     }
 
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
+    #[expect(clippy::disallowed_methods, reason = "`check_right_to_gate` comes first")]
     pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> OperationResult<Written> {
         let snapshot = self.catalog.view(caller).await?;
-        let subject = GateSubject::resolve(&snapshot, &request.namespace, request.service.as_deref())?;
+        let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         if self
             .member

@@ -12,12 +12,13 @@ use orana_catalog::{HttpProbe, Instance, ProbeOutcome, Service, Snapshot};
 use orana_core::{NamespaceId, Timestamp};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
-use orana_state::ServiceDirectory;
 use orana_state::gate::{GatePolicy, Hold, HoldReason};
 use orana_state::setting::InstanceKey;
+use orana_state::{AccountId, ServiceDirectory};
 use tokio::time::MissedTickBehavior;
 
 use crate::Operations;
+use crate::fair_share::{Charge, truncate_fairly};
 use crate::health_endpoint::{EndpointOverrides, health_probe};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
@@ -39,6 +40,7 @@ struct StoredHold {
     directory: ServiceDirectory,
     instance: InstanceKey,
     hold: Hold,
+    account: Option<AccountId>,
 }
 
 /// What the gate does with an instance.
@@ -58,6 +60,7 @@ struct Round {
     probes: BTreeMap<ProbeKey, Vec<StoredHold>>,
 }
 
+#[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
 pub(super) fn held_in(snapshot: &Snapshot) -> Vec<Held<'_>> {
     let directories = BTreeSet::from_iter(snapshot.state().holds().into_iter().map(|(directory, ..)| directory));
     let mut held = Vec::new();
@@ -116,6 +119,7 @@ pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Optio
     health_probe(instance, overrides, READINESS_GROUP)
 }
 
+#[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
@@ -128,6 +132,7 @@ fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
             directory: service.id.directory().clone(),
             instance: instance.key(),
             hold: hold.clone(),
+            account: snapshot.state().account_of_leases(instance.primary().lease),
         };
         let policy = hold.policy(snapshot.state());
         if has_ended(hold, policy.as_ref(), now) {
@@ -144,7 +149,9 @@ fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
             None => round.decided.push((stored, Verdict::Keep(HoldReason::Delay))),
         }
     }
-    round.decided.truncate(MAX_WRITES_PER_ROUND);
+    truncate_fairly(&mut round.decided, MAX_WRITES_PER_ROUND, |(stored, _)| {
+        Charge::one(stored.account, &stored.directory.namespace)
+    });
     round
 }
 
@@ -175,6 +182,7 @@ impl Operations {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     async fn next_gate_round(self: &Arc<Self>) -> Round {
         let is_in_charge = self.member.is_leader() && self.member.has_quorum();
         if !is_in_charge || !self.member.read(|state| state.has_gates()) {

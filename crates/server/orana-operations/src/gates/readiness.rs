@@ -18,6 +18,7 @@ const MAX_REASONS: usize = 10;
 
 impl Operations {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     async fn failing_probes(&self, snapshot: &Snapshot, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
         let mut probes = BTreeMap::new();
         for (service, instance) in found {

@@ -319,6 +319,7 @@ pub(super) fn describe_each(
 
 impl Operations {
     /// Lists the clients of all members that follow a configuration.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn list_listeners(
         self: &Arc<Self>,
         caller: &Caller,
@@ -393,7 +394,7 @@ impl Operations {
             named: Some(named),
             ..canary_write(&id, audience, Some(version))
         });
-        let mut revision = snapshot.state().zxid().0;
+        let mut revision = snapshot.config_revision();
         let plan = plan_writes(snapshot, caller, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
@@ -429,6 +430,7 @@ impl Operations {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
 fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> OperationResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {

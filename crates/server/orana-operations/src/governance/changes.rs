@@ -171,6 +171,7 @@ fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditE
     Ok(())
 }
 
+#[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
 fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
     let state = snapshot.state();
     let entry = find_change(state, id)?;
@@ -199,6 +200,7 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
 
 impl Operations {
     /// Writes the rules for a rule template.
+    #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
     pub async fn apply_rule_template(
         self: &Arc<Self>,
         caller: &Caller,
@@ -264,6 +266,7 @@ impl Operations {
     }
 
     /// Writes the previous versions again, with their attributes.
+    #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
     pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> OperationResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
         let snapshot = self.catalog.view(caller).await?;

@@ -122,6 +122,7 @@ impl Operations {
     }
 
     /// Blocks.
+    #[expect(clippy::disallowed_methods, reason = "`visible_rows` filters by caller")]
     fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> OperationResult<ConfigList> {
         let (state, config_changes) = self.catalog.state_with_config_count();
         let namespace = request.namespace.as_deref();
@@ -160,6 +161,7 @@ impl Operations {
     }
 
     /// One item for each row. The members are asked once for the listeners of all rows.
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     async fn activity_of(&self, caller: &Caller, rows: &[ConfigSummary]) -> Vec<ConfigActivity> {
         let mut activity = vec![ConfigActivity::default(); rows.len()];
         let mut readable = Vec::new();

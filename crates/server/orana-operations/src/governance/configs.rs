@@ -156,6 +156,7 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<
 
 impl Operations {
     /// Shows a configuration with its listeners.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> OperationResult<api::Config> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = snapshot.config(&id)?;

@@ -103,6 +103,7 @@ pub(crate) fn old_drafts(state: &State, now: Timestamp) -> Vec<RecordWrite> {
 
 impl Operations {
     /// Shows the caller's draft of a configuration, and its other editors.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> OperationResult<DraftStatus> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let state = snapshot.state();
@@ -122,6 +123,7 @@ impl Operations {
     }
 
     /// Saves a draft.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> OperationResult<Written> {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
         if request.content.is_empty() {
@@ -162,6 +164,7 @@ impl Operations {
     }
 
     /// Removes the draft of the caller, if it has one.
+    #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
     pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> OperationResult<()> {
         let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
         if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {

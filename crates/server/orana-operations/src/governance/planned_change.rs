@@ -208,6 +208,7 @@ impl PlannedChange {
 
 impl Operations {
     /// Checks a change and finds its effect. Then writes it, unless it is a dry run.
+    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn publish(
         self: &Arc<Self>,
         snapshot: Snapshot,
@@ -267,6 +268,7 @@ impl Operations {
     }
 
     /// The effect on the registered consumers; `None` if the change has no rule.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     async fn find_effect(
         self: &Arc<Self>,
         snapshot: &Snapshot,

@@ -269,6 +269,7 @@ impl RuleIndex {
 }
 
 impl Operations {
+    #[expect(clippy::disallowed_methods, reason = "a shared cache, which `find_rules` filters")]
     pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> OperationResult<Arc<RuleIndex>> {
         let state = snapshot.state().clone();
         let config_changes = snapshot.config_changes;

@@ -106,7 +106,13 @@ pub(crate) fn find_rules(
 }
 
 impl FoundRule {
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
+    pub(crate) fn author(&self, snapshot: &Snapshot, caller: &Caller) -> Option<String> {
+        summarize_config(snapshot.state(), &self.id, caller).current.user
+    }
+
     /// Its row, without the clauses.
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     pub(crate) fn summarize(&self, snapshot: &Snapshot, caller: &Caller) -> RuleSummary {
         let key = self.id.dubbo_key();
         let (subject, kind) = rule_subject_of(&key);

@@ -11,8 +11,7 @@ use orana_api::configs::{
 };
 use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{
-    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, canary_history, history,
-    latest_change,
+    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change,
 };
 use orana_core::audit::AuditEvent;
 use orana_state::{State, Zxid};
@@ -222,8 +221,8 @@ impl Operations {
         request: ListVersions,
     ) -> OperationResult<VersionList> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = history(snapshot.state(), &id)?;
-        let canary_changes = canary_history(snapshot.state(), &id)?;
+        let history = snapshot.history(&id)?;
+        let canary_changes = snapshot.canary_history(&id)?;
         drop(snapshot);
         let mut selected = self.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
@@ -276,7 +275,7 @@ impl Operations {
         request: RestoreVersion,
     ) -> OperationResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = history(snapshot.state(), &id)?;
+        let history = snapshot.history(&id)?;
         let entry = find_version(&history, &id, request.number)?;
         let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
             let cause = message!(
@@ -305,7 +304,7 @@ impl Operations {
 
     async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> OperationResult<(ConfigId, Vec<HistoryEntry>)> {
         let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
-        let history = history(snapshot.state(), &id)?;
+        let history = snapshot.history(&id)?;
         Ok((id, history))
     }
 }

@@ -144,6 +144,7 @@ fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i
 
 impl Operations {
     /// Shows one instance of a service.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_instance(
         self: &Arc<Self>,
         caller: &Caller,

@@ -85,6 +85,7 @@ fn count_drains(state: &State, id: &str) -> usize {
 
 /// The namespaces that the caller sees. A caller with scopes sees those that it is granted by name, and those in which
 /// it sees something. Blocks.
+#[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
 fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> OperationResult<Vec<api::Namespace>> {
     let counts = snapshot.service_counts();
     // Every page lists the namespaces, so the services are only read if their number is not enough.
@@ -129,6 +130,7 @@ impl Operations {
     ///
     /// # Errors
     /// With the code `unknown-namespace`.
+    #[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
     pub async fn check_namespaces(&self, caller: &Caller, ids: &[String], services: &[String]) -> OperationResult<()> {
         let named = ids.iter().map(|id| (id.as_str(), None));
         let of_services = services
@@ -221,6 +223,7 @@ impl Operations {
     }
 
     /// Deletes a namespace if it is empty, and returns what it was.
+    #[expect(clippy::disallowed_methods, reason = "`check_path` comes first")]
     pub async fn delete_namespace(
         self: &Arc<Self>,
         caller: &Caller,

@@ -17,6 +17,7 @@ const LATEST_CHANGES: usize = 6;
 
 impl Operations {
     /// Shows totals, and the problems that need an operator.
+    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> OperationResult<Overview> {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
         let caller = caller.clone();

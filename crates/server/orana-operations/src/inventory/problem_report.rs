@@ -11,11 +11,11 @@ use orana_api::services::ServiceState;
 use orana_catalog::Snapshot;
 use orana_core::Timestamp;
 use orana_member::wall_time;
-use orana_state::{InstanceEvent, State};
+use orana_state::{AccountId, InstanceEvent, State};
 
 use super::problems::{
-    CRASH_PERIOD, MAX_PROBLEMS_OF_A_KIND, ProblemSources, REJECTION_PERIOD, complete_problems, crashed_service_ids,
-    find_problems, is_of_application, join_losses, keep_first_of_each,
+    CRASH_PERIOD, MAX_PROBLEMS_OF_A_KIND, ProblemAccounts, ProblemSources, RECENT_PERIOD, REJECTION_PERIOD,
+    complete_problems, crashed_service_ids, find_problems, is_of_application, join_losses, provider_account,
 };
 use super::service_health::ServiceHealth;
 use super::{may_read_details, services_in};
@@ -23,6 +23,7 @@ use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
 use crate::drains::DrainRecord;
 use crate::events::{self, EventQuery, StoredEvent};
+use crate::fair_share::{Charge, truncate_each, truncate_fairly};
 use crate::governance::canary::open_canary_releases;
 use crate::governance::rollouts::stopped_rollouts;
 use crate::governance::rule_list::find_rules;
@@ -48,9 +49,8 @@ const LOSSES: [InstanceEvent; 4] = [
 ];
 const MAX_DEPARTURES: usize = 500;
 const MAX_LOSSES: usize = 10_000;
-const MAX_LOSSES_OF_A_NAMESPACE: usize = 2_000;
+const MAX_LOSSES_OF_A_SHARE: usize = 2_000;
 const MAX_CRASHED_NAMES: usize = 200;
-const MAX_REJECTIONS: usize = 200;
 /// Further services have no series, so that clients cannot overload Prometheus.
 const MAX_SERVICE_METRICS: usize = 1_000;
 
@@ -61,6 +61,7 @@ pub(crate) struct ProblemReport {
     /// The same before services that crashed together are joined. These keep their IDs while other services recover.
     pub(crate) separate: Vec<OpenProblem>,
     pub(crate) muted: Vec<OpenProblem>,
+    pub(crate) accounts: ProblemAccounts,
     /// The number of problems beyond [`MAX_PROBLEMS_OF_A_KIND`].
     pub(super) omitted: usize,
     pub(super) snapshot: Snapshot,
@@ -95,10 +96,11 @@ pub struct ServiceGauges {
     pub consumers: usize,
     /// Whether it has a problem that leaves consumers without a provider, and is not muted.
     pub is_down: bool,
+    account: Option<AccountId>,
 }
 
 impl ServiceGauges {
-    fn without_instances(problem: &OpenProblem) -> ServiceGauges {
+    fn without_instances(problem: &OpenProblem, accounts: &ProblemAccounts) -> ServiceGauges {
         let id = super::problems::parse_service_id(&problem.subject);
         ServiceGauges {
             namespace: id.namespace.to_string(),
@@ -108,6 +110,7 @@ impl ServiceGauges {
             serving: 0,
             consumers: problem.count.unwrap_or_default(),
             is_down: true,
+            account: accounts.of_problem(problem),
         }
     }
 }
@@ -117,7 +120,7 @@ fn recent_losses(now: Timestamp) -> EventQuery {
         events: LOSSES.into(),
         from: Some(now - CRASH_PERIOD),
         limit: MAX_LOSSES,
-        limit_of_a_namespace: Some(MAX_LOSSES_OF_A_NAMESPACE),
+        limit_of_a_share: Some(MAX_LOSSES_OF_A_SHARE),
         ..EventQuery::default()
     }
 }
@@ -163,6 +166,7 @@ impl Operations {
     }
 
     /// The problems in one namespace or in all, and those of the cluster.
+    #[expect(clippy::disallowed_methods, reason = "each source of problems filters by caller")]
     pub(crate) async fn problem_report(
         self: &Arc<Self>,
         caller: &Caller,
@@ -182,10 +186,17 @@ impl Operations {
             namespace: namespace.clone(),
             ..recent_losses(now)
         };
-        let (services, departures, losses, of_server, error_jumps) = tokio::join!(
+        let expiries = EventQuery {
+            namespace: namespace.clone(),
+            events: vec![InstanceEvent::Expired, InstanceEvent::SelfPreservation],
+            from: Some(now - RECENT_PERIOD),
+            ..recent_losses(now)
+        };
+        let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
             self.visible_health(caller, &book, services_in(&snapshot, namespace.as_deref())),
             self.search_events(caller, departures),
             self.search_events(caller, losses),
+            Box::pin(self.search_events(caller, expiries)),
             self.server_problems(caller),
             self.error_jumps(caller, namespace.as_deref()),
         );
@@ -210,8 +221,12 @@ impl Operations {
             let drains = stored.drains.iter().filter(|drain| drain.concerns(namespace));
             let mut rules = find_rules(&book, &snapshot, namespace, |_| true);
             rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
-            let omitted_rules =
-                keep_first_of_each(&mut rules, MAX_PROBLEMS_OF_A_KIND, |rule| rule.id.namespace.clone());
+            let omitted_rules = truncate_each(
+                &mut rules,
+                MAX_PROBLEMS_OF_A_KIND,
+                |rule| rule.id.namespace.clone(),
+                |rule| rule.author(&snapshot, &caller).as_deref().map(AccountId::new),
+            );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
             let is_in_namespace = |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == [name]);
             of_clients.retain(is_in_namespace);
@@ -219,7 +234,8 @@ impl Operations {
             awaited.retain(is_in_namespace);
             let rejections = AuditQuery {
                 from: Some(now - REJECTION_PERIOD),
-                limit: MAX_REJECTIONS,
+                // The audit log already limits the rejections of each account.
+                limit: usize::MAX,
                 ..AuditQuery::default()
             };
             let mut sources = ProblemSources {
@@ -233,13 +249,18 @@ impl Operations {
                 rollouts: stopped_rollouts(&snapshot, namespace, now),
                 services: &services,
                 departures: departures.iter().map(events::describe).collect(),
+                expiries: expiries.iter().map(events::describe).collect(),
                 removals,
                 crashes: losses.iter().map(events::describe).collect(),
                 rejections: rejections.search(state, &caller, is_of_application),
                 rules: rules.iter().map(|rule| rule.summarize(&snapshot, &caller)).collect(),
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
+                accounts: ProblemAccounts::default(),
             };
+            let departed = [&losses, &expiries, &departures].into_iter().flatten();
+            let clients = survey.as_ref().map_or(&[][..], |survey| &survey.table.clients);
+            sources.accounts = ProblemAccounts::new(&sources, departed, clients, state);
             if caller.sees_everything() {
                 sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
             }
@@ -252,6 +273,7 @@ impl Operations {
                 open,
                 separate,
                 muted,
+                accounts: sources.accounts,
                 omitted: omitted + omitted_rules,
                 snapshot: snapshot.clone(),
                 services,
@@ -274,16 +296,19 @@ impl Operations {
         for health in services.iter().filter(|health| health.service.provider_count() > 0) {
             emptied.remove(&health.service.id);
         }
-        let names = BTreeSet::from_iter(emptied.iter().map(|id| id.interface().to_owned()));
+        let mut latest = losses.clone();
+        latest.retain(|entry| emptied.remove(&entry.service_id()));
+        truncate_fairly(&mut latest, MAX_CRASHED_NAMES, |entry| entry.charge());
+        let names = BTreeSet::from_iter(latest.iter().map(|entry| entry.service_id().interface().to_owned()));
         if names.is_empty() {
             return Vec::new();
         }
         let query = EventQuery {
-            subjects: names.into_iter().take(MAX_CRASHED_NAMES).collect(),
+            subjects: names.into_iter().collect(),
             events: events::REMOVALS.into(),
             from: losses.last().map(|oldest| oldest.at),
             limit: MAX_LOSSES,
-            limit_of_a_namespace: Some(MAX_LOSSES_OF_A_NAMESPACE),
+            limit_of_a_share: Some(MAX_LOSSES_OF_A_SHARE),
             ..EventQuery::default()
         };
         self.search_events(caller, query)
@@ -294,10 +319,12 @@ impl Operations {
     }
 
     /// The state of the services that the caller may see, and its problems.
+    #[expect(clippy::disallowed_methods, reason = "the accounts of leases only share the limit")]
     pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> OperationResult<ServiceMetrics> {
         let report = self.problem_report(caller, None).await?;
-        self.blocking(move |_| {
+        self.blocking(move |operations| {
             use OpenProblemKind::{Blocked, NoProvider, NoneServing};
+            let state = operations.member.clone_state();
             let down = report.separate.iter();
             let down = down.filter(|problem| matches!(problem.kind, NoProvider | NoneServing | Blocked));
             let mut down = BTreeMap::from_iter(down.map(|problem| (problem.subject.as_str(), problem)));
@@ -312,13 +339,21 @@ impl Operations {
                     serving: health.serving,
                     consumers: health.consumers,
                     is_down: down.remove(id.to_string().as_str()).is_some(),
+                    account: provider_account(health, &state)
+                        .or_else(|| report.accounts.of_subject(&id.namespace, &id.to_string())),
                 });
             }
             // These lost their instances, and have been removed since.
-            services.extend(down.into_values().map(ServiceGauges::without_instances));
+            services.extend(
+                down.into_values()
+                    .map(|problem| ServiceGauges::without_instances(problem, &report.accounts)),
+            );
             services.sort_by_key(|service| (!service.is_down, std::cmp::Reverse(service.consumers)));
             let omitted_services = services.len().saturating_sub(MAX_SERVICE_METRICS);
-            services.truncate(MAX_SERVICE_METRICS);
+            // Within an account, a service that is down comes first, whatever its namespace.
+            truncate_fairly(&mut services, MAX_SERVICE_METRICS, |service| {
+                Charge::one(service.account, "")
+            });
             Ok(ServiceMetrics {
                 services,
                 omitted_services,

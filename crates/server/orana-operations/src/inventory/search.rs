@@ -147,6 +147,7 @@ fn rule_hit(id: &ConfigId) -> SearchHit {
 
 impl Operations {
     /// Finds addresses, applications, services, methods, instances and configurations.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> OperationResult<SearchResult> {
         let text = request.q.trim().to_owned();
         if text.is_empty() {

@@ -175,6 +175,7 @@ fn retain_wanted(
 
 impl Operations {
     /// Lists services with their numbers.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_services(
         self: &Arc<Self>,
         caller: &Caller,
@@ -260,6 +261,7 @@ impl Operations {
     }
 
     /// Shows one service, with the reason if it has no provider.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_service(
         self: &Arc<Self>,
         caller: &Caller,

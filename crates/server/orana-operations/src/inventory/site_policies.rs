@@ -45,6 +45,7 @@ fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Serv
 
 /// The applications that take the policy of an interface. `local` also holds for those that do not exist now, because
 /// another site could bring them back.
+#[expect(clippy::disallowed_methods, reason = "each result is checked before it is written")]
 fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
     if policy == SitePolicy::Both {
         // The request fails if one of them is outside the caller's scopes, instead of having half of its effect.
@@ -58,6 +59,7 @@ fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: Sit
 }
 
 /// Says that the calls of an interface leave this site through an application, if they can.
+#[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
 fn find_detour(snapshot: &Snapshot, interface: &Service, links: &[SiteLink]) -> Option<Message> {
     let applications = mapped_applications(snapshot, interface);
     let describe = |application: &Arc<Service>| describe_selection(snapshot.state(), application, links);
@@ -133,6 +135,7 @@ impl Operations {
     }
 
     /// Sets the policy of a service, and of the applications that Dubbo 3 maps it to.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn set_site_policy(
         self: &Arc<Self>,
         caller: &Caller,
@@ -172,6 +175,7 @@ impl Operations {
     }
 
     /// Lists the services whose policy is not `fallback`.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_site_policies(
         self: &Arc<Self>,
         caller: &Caller,
@@ -197,6 +201,7 @@ impl Operations {
         self.catalog.site()
     }
 
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub(crate) async fn service_sites(
         self: &Arc<Self>,
         caller: &Caller,

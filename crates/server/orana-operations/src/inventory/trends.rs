@@ -85,6 +85,7 @@ impl TrendHistory {
 
 impl Operations {
     /// Runs until it is dropped. A sample that fails leaves a gap in the charts.
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) async fn sample_trends(self: &Arc<Self>) {
         tokio::time::sleep(FIRST_SAMPLE_DELAY).await;
         loop {

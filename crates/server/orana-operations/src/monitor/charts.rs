@@ -220,6 +220,7 @@ impl Operations {
     }
 
     /// The drains and the changes of configurations that concern the chart's subject.
+    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     async fn change_marks(
         self: &Arc<Self>,
         snapshot: Snapshot,

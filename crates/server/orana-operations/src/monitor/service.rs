@@ -1,4 +1,5 @@
 //! Dubbo's `MonitorService`, under both package names, and its registration.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::io;
 use std::sync::Arc;

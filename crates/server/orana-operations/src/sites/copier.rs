@@ -1,4 +1,5 @@
 //! Writes the pages of another site into the state, and keeps count of the copies.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::RandomState;

@@ -176,6 +176,7 @@ impl Operations {
     ///
     /// # Errors
     /// If the link does not work.
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> OperationResult<AddedSite> {
         caller.check_path("*", "/")?;
         let link = settings::check_link(self.catalog.site(), &request)?;
@@ -225,6 +226,7 @@ impl Operations {
     }
 
     /// All links with the states that the leader knows, sorted by name.
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(crate) async fn describe_links(self: &Arc<Self>) -> OperationResult<Vec<SiteLink>> {
         if self.member.read(LinkRecord::names).is_empty() {
             return Ok(Vec::new());
@@ -241,6 +243,7 @@ impl Operations {
     }
 
     /// The links, if this member leads. For metrics. Blocks.
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub fn followed_links(&self) -> Vec<SiteLink> {
         match self.link_statuses() {
             Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), wall_time()),

@@ -108,7 +108,7 @@ impl<'a> PageBuilder<'a> {
         }
         self.bytes += instance_bytes;
         let account = change.entry.lease().and_then(|lease| self.state.lease_account(lease));
-        offered.account = offered.account.or(account);
+        offered.account = offered.account.or(account.map(u64::from));
         if instance.dubbo_application && offered.interfaces.is_empty() {
             let interfaces = self.log.interfaces(directory);
             let bytes = json_bytes(&interfaces);
@@ -191,6 +191,7 @@ impl Operations {
     }
 
     /// Blocks.
+    #[expect(clippy::disallowed_methods, reason = "a shared log, which `OfferView` filters")]
     fn read_page(&self, view: &OfferView, cursor: Option<&str>) -> OfferPage {
         let mut offer = self.sites.offer.lock();
         if offer.is_none() && cursor.is_some() {

@@ -1,4 +1,5 @@
 //! Runs a follower for each link while this member leads.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

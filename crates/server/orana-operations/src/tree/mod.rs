@@ -180,6 +180,7 @@ impl<'s> OpenNode<'s> {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     fn describe(&self, shown_path: String, table: ClientTable, snapshot: &Snapshot, caller: &Caller) -> Node {
         let stored_data = self.data(snapshot.state());
         let config = permissions::config_at(&self.path);
@@ -216,6 +217,7 @@ impl<'s> OpenNode<'s> {
 
 impl Operations {
     /// Lists the children of a node of the tree.
+    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> OperationResult<NodeList> {
         let path = requested_path(request.path.as_deref())?;
         let pages = self.pages(&request);
@@ -250,6 +252,7 @@ impl Operations {
     }
 
     /// Shows a node of the tree with its data, its ACL, its owner and its watchers.
+    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> OperationResult<Node> {
         let shown = requested_path(request.path.as_deref())?;
         // The members are asked only about a node that the caller may read.

@@ -6,6 +6,7 @@
 //!
 //! What a target has been told is in the replicated state, so the next leader goes on from there. It is written after the
 //! receiver has accepted a message, so a message can arrive twice, but is never lost.
+#![expect(clippy::disallowed_methods, reason = "only administrators manage webhooks")]
 
 mod format;
 mod plan;

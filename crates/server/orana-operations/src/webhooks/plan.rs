@@ -6,18 +6,16 @@ use orana_api::MessageCode;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
 use orana_core::Timestamp;
-use orana_state::{Area, Record};
+use orana_state::{AccountId, Area, Record};
 use serde::{Deserialize, Serialize};
 
 use super::format::MessageBudget;
-use crate::fair_share::take_turns;
-use crate::inventory::problems::summarize;
+use crate::fair_share::{Charge, take_turns};
+use crate::inventory::problems::{ProblemAccounts, summarize};
 use crate::shorten;
 
-/// Further problems are announced when others have ended, or in place of those of a namespace that has more.
+/// Further problems are announced when others have ended, or in place of those of an account or namespace that has more.
 const MAX_ANNOUNCED: usize = 500;
-/// The cluster itself may have this many more than any namespace.
-const CLUSTER_RESERVE: isize = 50;
 /// A problem must be seen, or be absent, in this many rounds in a row.
 const STEADY_ROUNDS: u64 = 2;
 /// The problems of clients seem to be gone until they have reconnected after the restart of a member.
@@ -29,11 +27,19 @@ const SETTLING_ROUNDS: u64 = 36;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct WebhookProgress {
     /// The problems that it knows to be open, by ID.
-    announced: BTreeMap<String, Notification>,
+    announced: BTreeMap<String, Announcement>,
     /// It knows the changes up to this revision.
     pub(super) revision: i64,
     /// The number of messages that it has accepted.
     pub(super) sequence: u64,
+}
+
+/// A notification, with the account whose share it uses.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct Announcement {
+    #[serde(flatten)]
+    notification: Notification,
+    account: Option<AccountId>,
 }
 
 /// One item of a message. In the format `standard`, receivers get these fields.
@@ -74,6 +80,7 @@ struct SteadyProblem {
     notification: Notification,
     /// What a target with namespaces gets. Its readers are a team, so it must not learn of names in other namespaces.
     for_namespace: Option<Notification>,
+    account: Option<AccountId>,
 }
 
 impl Record for WebhookProgress {
@@ -88,8 +95,18 @@ impl Notification {
     }
 }
 
+impl Announcement {
+    fn charge(&self) -> Charge<'_> {
+        match self.notification.namespaces.first() {
+            Some(namespace) => Charge::one(self.account, namespace),
+            // The cluster has a share of its own, under a name that no account can have.
+            None => Charge::one(self.account.or(Some(AccountId::new(""))), ""),
+        }
+    }
+}
+
 impl SteadyProblem {
-    fn new(problem: &OpenProblem) -> SteadyProblem {
+    fn new(problem: &OpenProblem, account: Option<AccountId>) -> SteadyProblem {
         let notification = Notification {
             kind: NotificationKind::Problem,
             id: problem.id.clone(),
@@ -114,6 +131,7 @@ impl SteadyProblem {
         SteadyProblem {
             notification,
             for_namespace,
+            account,
         }
     }
 
@@ -135,7 +153,7 @@ fn rounds_to_recover(kind: OpenProblemKind) -> u64 {
 }
 
 impl ProblemHistory {
-    pub(super) fn add_round(&mut self, open: &[OpenProblem], muted: &[OpenProblem]) {
+    pub(super) fn add_round(&mut self, open: &[OpenProblem], muted: &[OpenProblem], accounts: &ProblemAccounts) {
         self.round += 1;
         let round = self.round;
         self.muted = muted.iter().map(|problem| problem.id.clone()).collect();
@@ -151,7 +169,8 @@ impl ProblemHistory {
             }
             *last = round;
             if round + 1 - *first >= STEADY_ROUNDS {
-                self.steady.push(SteadyProblem::new(problem));
+                self.steady
+                    .push(SteadyProblem::new(problem, accounts.of_problem(problem)));
             }
         }
     }
@@ -177,13 +196,8 @@ impl WebhookProgress {
         }
     }
 
-    /// The ID of a problem of the namespace with the largest share, if forgetting it makes the shares more equal.
-    fn displaced_by(&self, problem: &Notification, shares: &BTreeMap<Vec<String>, isize>) -> Option<String> {
-        let own = shares.get(&problem.namespaces).copied().unwrap_or_default();
-        let larger = shares.iter().filter(|(_, share)| **share > own + 1);
-        let (largest, _) = larger.max_by_key(|(_, share)| **share)?;
-        let displaced = self.announced.values().find(|one| one.namespaces == *largest)?;
-        Some(displaced.id.clone())
+    fn knows(&self, problem: &Announcement) -> bool {
+        self.announced.contains_key(&problem.notification.id)
     }
 
     /// Returns the new problems and the recoveries, and counts them as told.
@@ -193,39 +207,47 @@ impl WebhookProgress {
         namespaces: &[String],
         budget: &mut MessageBudget,
     ) -> Vec<Notification> {
-        let mut notifications = Vec::new();
-        let steady = history
-            .steady
-            .iter()
-            .filter_map(|problem| problem.for_target(namespaces));
-        let new = Vec::from_iter(steady.filter(|problem| !self.announced.contains_key(&problem.id)));
-        let mut shares = BTreeMap::from([(Vec::new(), -CLUSTER_RESERVE)]);
-        for problem in self.announced.values() {
-            *shares.entry(problem.namespaces.clone()).or_default() += 1;
-        }
-        for problem in take_turns(new, |&problem| (&problem.namespaces, 1)) {
-            let is_full = self.announced.len() >= MAX_ANNOUNCED;
-            let displaced = is_full.then(|| self.displaced_by(problem, &shares)).flatten();
-            let has_room = !is_full || displaced.is_some();
-            if has_room && !self.announced.contains_key(&problem.id) && budget.admits(problem) {
-                if let Some(displaced) = displaced.and_then(|id| self.announced.remove(&id)) {
-                    *shares.entry(displaced.namespaces).or_default() -= 1;
-                }
-                *shares.entry(problem.namespaces.clone()).or_default() += 1;
-                self.announced.insert(problem.id.clone(), problem.clone());
-                notifications.push(problem.clone());
+        let steady = history.steady.iter().filter_map(|problem| {
+            Some(Announcement {
+                notification: problem.for_target(namespaces)?.clone(),
+                account: problem.account,
+            })
+        });
+        // The announced ones win ties, so that two problems never keep replacing each other.
+        let all = self
+            .announced
+            .values()
+            .cloned()
+            .chain(steady.filter(|one| !self.knows(one)));
+        let mut due = take_turns(all.collect(), Announcement::charge);
+        let mut replaceable = due.split_off(due.len().min(MAX_ANNOUNCED));
+        replaceable.retain(|one| self.knows(one));
+        due.retain(|one| !self.knows(one));
+        for (id, problem) in &self.announced {
+            if history.has_ended(id, problem.notification.severity) {
+                let mut recovery = problem.clone();
+                recovery.notification.kind = NotificationKind::Recovery;
+                due.push(recovery);
             }
         }
-        self.announced.retain(|id, problem| {
-            let recovery = history.has_ended(id, problem.severity).then(|| Notification {
-                kind: NotificationKind::Recovery,
-                ..problem.clone()
-            });
-            let recovery = recovery.filter(|recovery| budget.admits(recovery));
-            let is_still_announced = recovery.is_none();
-            notifications.extend(recovery);
-            is_still_announced
-        });
+
+        let mut notifications = Vec::new();
+        for one in take_turns(due, Announcement::charge) {
+            let is_recovery = one.notification.kind == NotificationKind::Recovery;
+            if (is_recovery || !self.knows(&one)) && budget.admits(&one.notification) {
+                notifications.push(one.notification.clone());
+                if is_recovery {
+                    self.announced.remove(&one.notification.id);
+                } else {
+                    self.announced.insert(one.notification.id.clone(), one);
+                }
+            }
+        }
+        while self.announced.len() > MAX_ANNOUNCED
+            && let Some(replaced) = replaceable.pop()
+        {
+            self.announced.remove(&replaced.notification.id);
+        }
         notifications
     }
 }
@@ -256,7 +278,7 @@ mod tests {
         for (round, ids) in rounds.iter().enumerate() {
             let open = Vec::from_iter(ids.chars().filter(char::is_ascii_lowercase).map(problem));
             let muted = Vec::from_iter(ids.chars().filter(char::is_ascii_uppercase).map(problem));
-            history.add_round(&open, &muted);
+            history.add_round(&open, &muted, &ProblemAccounts::default());
             let notifications = progress.advance(&history, namespaces, &mut MessageBudget::new(Default::default()));
             told.extend(
                 notifications
@@ -299,12 +321,18 @@ mod tests {
             namespaces: Vec::from_iter(namespace),
             ..OpenProblem::new(OpenProblemKind::NoProvider, "pay")
         };
-        for (flooded, victim) in [(1, Some("prod")), (100, Some("prod")), (600, None)] {
+        for (flooded, victim, account) in [
+            (1, Some("prod"), None),
+            (100, Some("prod"), None),
+            (600, None, None),
+            (1, Some("dev0"), Some("ann")),
+            (600, Some("prod"), Some("ann")),
+        ] {
             let mut progress = WebhookProgress::starting_after(0);
             let mut history = ProblemHistory::default();
             let mut tell = |open: &[OpenProblem]| {
                 let rounds = (0..20).flat_map(|_| {
-                    history.add_round(open, &[]);
+                    history.add_round(open, &[], &ProblemAccounts::default());
                     progress.advance(&history, &[], &mut MessageBudget::new(Default::default()))
                 });
                 Vec::from_iter(rounds.map(|one| one.id))
@@ -312,7 +340,10 @@ mod tests {
             let flood = (0..600).map(|number| problem(&number.to_string(), Some(format!("dev{}", number % flooded))));
             let mut open = Vec::from_iter(flood);
             assert_eq!(tell(&open).len(), MAX_ANNOUNCED);
-            open.push(problem("outage", victim.map(str::to_owned)));
+            open.push(OpenProblem {
+                by: account.map(str::to_owned),
+                ..problem("outage", victim.map(str::to_owned))
+            });
             assert_eq!(tell(&open), ["outage"]);
             assert_eq!(progress.announced.len(), MAX_ANNOUNCED);
         }
@@ -353,7 +384,7 @@ mod tests {
                 ..OpenProblem::new(kind, "pay")
             };
             problem.summary = summarize(&problem);
-            let steady = SteadyProblem::new(&problem);
+            let steady = SteadyProblem::new(&problem, None);
             let summary = |namespaces: &[String]| steady.for_target(namespaces).map(|one| one.summary.as_str());
             assert_eq!(summary(&problem.namespaces), expected);
             assert_eq!(summary(&[]), Some(problem.summary.as_str()));

@@ -214,7 +214,7 @@ impl Operations {
                 _ = rounds.tick() => {}
             }
             match self.problem_report(&viewer, None).await {
-                Ok(report) => Arc::make_mut(&mut history).add_round(&report.separate, &report.muted),
+                Ok(report) => Arc::make_mut(&mut history).add_round(&report.separate, &report.muted, &report.accounts),
                 Err(error) => tracing::debug!(%error, "cannot collect the problems for webhooks; retrying"),
             }
             let names = self.member.read(WebhookTarget::names);

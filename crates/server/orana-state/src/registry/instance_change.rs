@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::fork::CLIENT_TIME_SCHEME;
+use crate::growth_ledger::AccountId;
 use crate::id::Zxid;
 use crate::outcome::CommandEffect;
 use crate::path;
@@ -92,6 +93,8 @@ pub struct InstanceChange<'a> {
     pub is_superseded: bool,
     /// The client that has sent the command.
     pub identities: &'a [ClientIdentity],
+    /// The account of that client, or of the lease for which the server acts.
+    pub account: Option<AccountId>,
 }
 
 /// The version and the group that tell apart the services of one Dubbo interface. Both are empty for an application,
@@ -169,7 +172,7 @@ pub trait InstanceObserver: Send + Sync {
     fn instance_changed(&self, change: &InstanceChange<'_>);
     /// A node or record that is no instance has changed, or the ACL of any node. `revision` is the latest command
     /// of the log that the state contains.
-    fn path_changed(&self, _path: &str, _revision: Zxid) {}
+    fn path_changed(&self, _path: &str, _revision: Zxid, _account: Option<AccountId>) {}
     /// A snapshot has replaced the whole state, which now contains the commands up to `_revision`.
     fn state_replaced(&self, _revision: Zxid) {}
     /// The member has made its fork again, or has dropped it. Any list can differ from the reported changes.
@@ -180,6 +183,7 @@ impl State {
     pub(crate) fn report_instances(
         &self,
         command: &Command,
+        account: Option<AccountId>,
         effect: &CommandEffect,
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
@@ -206,6 +210,7 @@ impl State {
                 },
                 is_superseded,
                 identities: &command.identities,
+                account,
             };
             observers.iter().for_each(|observer| observer.instance_changed(&change));
         };
@@ -213,7 +218,7 @@ impl State {
         let report_path = |path: &str| {
             observers
                 .iter()
-                .for_each(|observer| observer.path_changed(path, revision))
+                .for_each(|observer| observer.path_changed(path, revision, account))
         };
         let touched: Vec<TreeChange>;
         // These commands leave the nodes of ZooKeeper clients as they are.

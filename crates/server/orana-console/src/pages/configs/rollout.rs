@@ -131,7 +131,7 @@ impl RolloutTemplate<'_> {
                 .iter()
                 .filter(|one| one.canary_since.is_some() == are_canaries)
             {
-                let link = ui::link(self.request.link("/addresses").segment(&one.host), &one.host);
+                let link = ui::link(self.request.link("/addresses").segment(&one.host), one.name());
                 lanes.extend(self.lane(link, one.canary_since, &one.checks));
             }
             if !lanes.is_empty() {

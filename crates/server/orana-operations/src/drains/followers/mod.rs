@@ -23,12 +23,13 @@ use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
+use orana_state::{AccountId, Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
 
 pub(crate) use self::contacts::FollowerContacts;
 use self::contacts::{HeardFollower, evaluate};
 use self::record::FollowerRecord;
 use super::{DrainRecord, drain_sequence};
+use crate::fair_share::{Charge, truncate_fairly};
 use crate::members::MemberQuery;
 use crate::operations::record_change;
 use crate::sites::MAX_KEEP;
@@ -64,6 +65,7 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
 
 impl Operations {
     /// Takes the reports of a site that follows this one, and tells it the drains that it has not confirmed.
+    #[expect(clippy::disallowed_methods, reason = "filters by the follower's scopes")]
     pub async fn report_drains(
         self: &Arc<Self>,
         caller: &Caller,
@@ -91,8 +93,11 @@ impl Operations {
             drains.retain(|drain| !confirmed.contains(&drain.created.0));
             // Drains that the follower is still working on stay open.
             drains.sort_by_key(|drain| !reported.contains(&drain.created.0));
+            truncate_fairly(&mut drains, MAX_OPEN_DRAINS, |drain| {
+                Charge::one(Some(AccountId::new(&drain.by)), "")
+            });
             let mut open = OpenDrains::default();
-            for drain in drains.iter().take(MAX_OPEN_DRAINS) {
+            for drain in &drains {
                 if reported.contains(&drain.created.0) {
                     open.reported.push(drain.created.0);
                 } else {
@@ -106,6 +111,7 @@ impl Operations {
     }
 
     /// Returns whether a drain has started after `sequence`.
+    #[expect(clippy::disallowed_methods, reason = "reads only a revision")]
     async fn wait_for_drain(&self, sequence: Zxid, deadline: Instant) -> bool {
         while Instant::now() < deadline && !*self.stopping.borrow() {
             if self.member.read(drain_sequence) != sequence {
@@ -142,6 +148,7 @@ impl Operations {
         })
     }
 
+    #[expect(clippy::disallowed_methods, reason = "filters by the follower's account")]
     async fn remember_follower(&self, caller: &Caller, follower: &FollowerRecord) -> OperationResult<()> {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
@@ -163,6 +170,7 @@ impl Operations {
     }
 
     /// Makes drains no longer wait for a site that followed this one.
+    #[expect(clippy::disallowed_methods, reason = "the route requires a role without scopes")]
     pub async fn forget_follower(
         self: &Arc<Self>,
         caller: &Caller,
@@ -190,6 +198,7 @@ impl Operations {
     }
 
     /// The sites that follow this one.
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(crate) async fn describe_followers(&self, caller: &Caller) -> Vec<SiteFollower> {
         let followers = self.member.read(FollowerRecord::all);
         if followers.is_empty() {
@@ -216,6 +225,7 @@ impl Operations {
     }
 
     /// The progress of a drain at each follower.
+    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(super) async fn observe_followers(&self, drain: &DrainRecord) -> Vec<FollowerDrain> {
         let mut followers = self.member.read(FollowerRecord::all);
         followers.retain(|follower| follower.may_hold_copies(drain));
@@ -229,6 +239,7 @@ impl Operations {
     }
 
     /// Forgets the followers whose copies must have expired by now.
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) fn forget_abandoned_followers(&self, now: Timestamp) {
         let followers = self.member.read(FollowerRecord::all);
         self.followers.retain(&followers);

@@ -1,4 +1,5 @@
 //! The leader's loop that drives all rollouts. Each has at most one round in flight, so slow instances delay only their own.
+#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use orana_catalog::{Author, ConfigId};
 use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::{Command, CommandAction, Zxid};
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 
 use super::decision::decide;
 use super::record::{OpenRollout, deletion, stored_rollouts};
@@ -20,6 +21,8 @@ use super::transition::Transition;
 use crate::{OperationResult, Operations};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+/// A longer time without quorum restarts the bake time. An election is shorter.
+const MAX_CHECK_GAP: Duration = Duration::from_secs(10);
 /// Checks continue this long after the canaries lost the new content, to show whether they recover.
 const RECOVERY_WATCH: Duration = Duration::from_mins(1);
 const RETENTION: Duration = Duration::from_hours(7 * 24);
@@ -39,9 +42,18 @@ impl Operations {
         let mut settled = BTreeSet::new();
         let mut timer = tokio::time::interval(CHECK_INTERVAL);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // Followers keep these times too, because any of them can be the next leader.
+        let mut quorum_since = Instant::now();
+        let mut quorum_seen_at = quorum_since;
         loop {
             tokio::select! {
                 _ = timer.tick() => {
+                    if quorum_seen_at.elapsed() > MAX_CHECK_GAP {
+                        quorum_since = Instant::now();
+                    }
+                    if self.member.has_quorum() {
+                        quorum_seen_at = Instant::now();
+                    }
                     let mut due = self.unsettled_rollouts(&mut settled);
                     due.retain(|(id, _)| !running.contains(id));
                     // With more rollouts than rounds, each gets its turn.
@@ -49,7 +61,7 @@ impl Operations {
                     due.rotate_left(offset);
                     for (id, changed) in due.into_iter().take(MAX_ROUNDS - running.len()) {
                         running.insert(id.clone());
-                        rounds.push(async move { (Box::pin(self.run_round(&id)).await, id, changed) });
+                        rounds.push(async move { (Box::pin(self.run_round(&id, quorum_since)).await, id, changed) });
                     }
                 }
                 Some((result, id, changed)) = rounds.next() => {
@@ -87,20 +99,21 @@ impl Operations {
     }
 
     /// Returns whether the rollout needs further rounds.
-    async fn run_round(self: &Arc<Self>, id: &ConfigId) -> OperationResult<bool> {
+    async fn run_round(self: &Arc<Self>, id: &ConfigId, quorum_since: Instant) -> OperationResult<bool> {
         let snapshot = self.catalog.unrestricted_view().await?;
         let read = || OpenRollout::read(snapshot.state(), id);
         let Some(mut open) = read()?.filter(|open| needs_checks(&open.record.rollout, wall_time())) else {
             return Ok(false);
         };
         let stored = open.record.clone();
-        let listeners = self.stageable_listeners(&open.config).await;
+        let listeners = self.stageable_listeners(snapshot.state(), &open).await;
         let transition = if open.is_overtaken() {
             Some(Transition::Supersede)
         } else {
             let audience = open.config.staged().map(|(_, audience)| audience);
             self.run_checks(&snapshot, &mut open.record, audience, &listeners).await;
-            decide(&open.record.rollout, wall_time())
+            let now = wall_time();
+            decide(&open.record.rollout, now - quorum_since.elapsed(), now)
         };
         let Some(transition) = transition else {
             if open.record != stored {

@@ -130,11 +130,13 @@ fn find_rejection(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Messag
     let is_rejection = |result| result == CheckResult::Rejected;
     let rejecting =
         canaries(rollout).filter(|one| Checks(&one.checks).lasted(is_rejection, now) >= Some(CONFIRMATION_TIME));
-    let count = Some(rejecting.count()).filter(|count| *count > 0)?;
+    let count = Some(rejecting.clone().count()).filter(|count| *count > 0)?;
+    let accounts = BTreeSet::from_iter(rejecting.map(|one| one.account.as_deref().unwrap_or("anonymous")));
     let has_baseline = rollout.instances.iter().any(|one| one.canary_since.is_none());
     let cause = message!(
         RolloutCanariesRejected,
-        "{count} of {total} canary instances rejected the new content",
+        "{count} of {total} canary instances rejected the new content (accounts: {accounts})",
+        accounts = Vec::from_iter(accounts).join(", "),
         count = count,
         total = canaries(rollout).count()
     );
@@ -210,7 +212,7 @@ fn missing_for(canary: &WatchedInstance, now: Timestamp) -> Option<Duration> {
     Checks(&canary.checks).lasted(is_missing, now)
 }
 
-fn judge_progress(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
+fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) -> Option<Transition> {
     let started_at = rollout.stages.get(rollout.stage)?.started_at?;
     let disappearances = |one: &WatchedInstance| Checks(&one.checks).disappearances(started_at);
     if canaries(rollout).any(|one| one.was_healthy && disappearances(one) >= MAX_FLAPS) {
@@ -248,7 +250,7 @@ fn judge_progress(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
         let present_for = Checks(&one.checks).lasted(has_signal, now);
         one.was_healthy && disappearances(one) > 0 && present_for < Some(bake_ends_at - started_at)
     };
-    if now < bake_ends_at || canaries(rollout).any(is_baking_again) {
+    if now < bake_ends_at.max(quorum_since + (bake_ends_at - started_at)) || canaries(rollout).any(is_baking_again) {
         return None;
     }
 
@@ -284,11 +286,11 @@ fn judge_progress(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
     has_passed.then(|| Transition::next_stage(rollout))
 }
 
-/// `None` to keep watching.
-pub(super) fn decide(rollout: &Rollout, now: Timestamp) -> Option<Transition> {
+/// `None` to keep watching. Nothing is checked without quorum, so only the time after `quorum_since` counts as bake time.
+pub(super) fn decide(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) -> Option<Transition> {
     let failure = find_failure(rollout, now);
     match (rollout.state, failure) {
-        (RolloutState::Running, None) => judge_progress(rollout, now),
+        (RolloutState::Running, None) => judge_progress(rollout, quorum_since, now),
         (RolloutState::Running, Some((baseline, cause))) => react_to_failure(rollout, baseline, cause),
         (RolloutState::Paused, Some((baseline, cause))) => {
             // When a shared outage ends, the baseline may recover first. That must not look like a bad change.
@@ -340,6 +342,7 @@ pub(super) mod tests {
         for (prefix, group) in [("c", canaries), ("b", baseline)] {
             instances.extend(group.iter().enumerate().map(|(number, checks)| WatchedInstance {
                 host: format!("{prefix}{number}"),
+                account: None,
                 service_group: Some(0),
                 is_serving: true,
                 canary_since: (prefix == "c").then_some(at(0)),
@@ -369,7 +372,7 @@ pub(super) mod tests {
     }
 
     fn outcome(rollout: &Rollout, seconds: i64) -> String {
-        match decide(rollout, at(seconds)) {
+        match decide(rollout, at(0), at(seconds)) {
             None => "wait".to_owned(),
             Some(Transition::RollBack(_)) => "roll back".to_owned(),
             Some(Transition::Pause(cause)) => cause.code.to_string(),
@@ -431,6 +434,13 @@ pub(super) mod tests {
                 "{canary} / {baseline} at {seconds}"
             );
         }
+    }
+
+    #[test]
+    fn the_bake_time_starts_again_when_quorum_returns() {
+        let rollout = rollout(&[HEALTHY], &[HEALTHY]);
+        assert_eq!(decide(&rollout, at(90), at(189)), None);
+        assert_eq!(decide(&rollout, at(90), at(190)), Some(Transition::Advance));
     }
 
     #[test]

@@ -10,6 +10,7 @@
 mod checks;
 mod controller;
 mod decision;
+mod listeners;
 mod policy;
 mod record;
 mod stages;
@@ -86,6 +87,7 @@ fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> OperationRe
 
 impl Operations {
     /// Shows the latest rollout of a config.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_rollout(
         self: &Arc<Self>,
         caller: &Caller,
@@ -109,6 +111,7 @@ impl Operations {
     }
 
     /// Lists the rollouts that are in progress or have ended in the past week.
+    #[expect(clippy::disallowed_methods, reason = "`shows_content` filters by caller")]
     pub async fn list_rollouts(
         self: &Arc<Self>,
         caller: &Caller,
@@ -120,7 +123,7 @@ impl Operations {
             let state = snapshot.state();
             let namespace = request.namespace.as_deref();
             let mut stored = stored_rollouts(state, namespace);
-            stored.retain(|(id, _)| snapshot.shows_config(id) && (caller.overrides_acls() || !id.is_protected(state)));
+            stored.retain(|(id, _)| snapshot.shows_content(&caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));
             let mut rollouts = Vec::new();
             for (id, _) in stored.iter().take(MAX_LISTED) {
@@ -152,6 +155,7 @@ impl Operations {
         }
     }
 
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     async fn try_change_rollout(
         self: &Arc<Self>,
         caller: &Caller,
@@ -163,9 +167,9 @@ impl Operations {
         if request.time_only {
             open.record.rollout.policy.time_only = Some(true);
         }
-        let mut listeners = checks::StageableListeners::default();
+        let mut listeners = listeners::StageableListeners::default();
         if matches!(transition, Transition::Resume | Transition::Advance) {
-            listeners = self.stageable_listeners(&open.config).await;
+            listeners = self.stageable_listeners(snapshot.state(), &open).await;
         }
         let author = Author::Client(caller);
         self.apply_transition(

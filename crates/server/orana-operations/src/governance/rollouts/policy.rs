@@ -66,6 +66,7 @@ impl Operations {
     }
 
     /// Lists the namespaces in which the console and the CLI use a rollout by default.
+    #[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
     pub async fn list_rollout_policies(
         self: &Arc<Self>,
         caller: &Caller,
@@ -108,6 +109,7 @@ impl Operations {
     }
 
     /// Makes a direct publish the default again.
+    #[expect(clippy::disallowed_methods, reason = "`check_path` comes first")]
     pub async fn delete_rollout_policy(
         self: &Arc<Self>,
         caller: &Caller,

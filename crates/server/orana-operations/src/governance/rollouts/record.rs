@@ -23,6 +23,9 @@ pub(super) struct RolloutRecord {
     pub(super) content_md5: String,
     /// Pays for the steps that the server takes.
     pub(super) account: String,
+    /// The path of the application that the config is named after. It is fixed at the start, so that other readers do not
+    /// take over while that application is reconnecting.
+    pub(super) owner: Option<String>,
     /// The services whose instances are probed. The author could see them, so the checks stay within the author's scope.
     pub(super) services: Vec<ServiceDirectory>,
 }
@@ -72,6 +75,7 @@ pub(in crate::governance) fn rollout_state(
 }
 
 /// The rollouts in the snapshot that need an operator: those that are paused or were just rolled back.
+#[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
 pub(crate) fn stopped_rollouts(snapshot: &Snapshot, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
     let state = snapshot.state();
     let with_release = ConfigId::with_canary_release(state, namespace);

@@ -97,8 +97,10 @@ fn candidates(rollout: &Rollout, audience: &StageAudience, listening: &BTreeSet<
         .chain(reserved)
         .chain(unsuitable)
         .chain(last);
+    // Several accounts can listen at one host.
+    let mut seen = BTreeSet::new();
     Candidates {
-        hosts: hosts.cloned().collect(),
+        hosts: hosts.filter(|host| seen.insert(*host)).cloned().collect(),
         uncovered_services,
     }
 }

@@ -15,7 +15,8 @@ use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, Zxid};
 use orana_wire::nacos::content_md5;
 
-use super::checks::{StageableListeners, find_endpoints, overrides_of};
+use super::checks::{find_endpoints, overrides_of};
+use super::listeners::{Participant, StageableListeners};
 use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
 use super::stages::{enter_stage, plan_stages};
@@ -50,6 +51,7 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "counts only the caller's rollouts")]
 fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> OperationResult<()> {
     check_no_rollout(config)?;
     if open_release(config).is_some() {
@@ -94,7 +96,7 @@ fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option
     }
 }
 
-/// The services to probe: those that fit best on each listener's host, if they have a health endpoint.
+/// The services to probe: of those that each participant has registered, the ones that fit best and have a health endpoint.
 fn find_services(
     snapshot: &Snapshot,
     caller: &Caller,
@@ -102,22 +104,23 @@ fn find_services(
     policy: &RolloutPolicy,
     listeners: &StageableListeners,
 ) -> Vec<ServiceDirectory> {
-    let mut by_host: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    let participants = listeners.participants();
+    let mut by_participant: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for service in snapshot.services().filter(|service| may_read_details(service, caller)) {
         for instance in service.instances.iter() {
-            if !listeners.hosts.contains(&*instance.address.host) {
-                continue;
-            }
-            let name = &**instance.application();
-            let is_named = is_config_of(&id.data_id, name) || listeners.applications.contains(name);
-            if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
-                let probed = health_probe(instance, overrides_of(policy), "").map(|_| service.id.directory());
-                by_host.entry(&instance.address.host).or_default().push((fit, probed));
+            for participant in Participant::running(&participants, snapshot, service.id.directory(), instance) {
+                let name = &**instance.application();
+                let is_named =
+                    is_config_of(&id.data_id, name) || listeners.reports[participant].applications.contains(name);
+                if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
+                    let probed = health_probe(instance, overrides_of(policy), "").map(|_| service.id.directory());
+                    by_participant.entry(participant).or_default().push((fit, probed));
+                }
             }
         }
     }
     let mut directories = BTreeSet::new();
-    for candidates in by_host.values() {
+    for candidates in by_participant.values() {
         let best = candidates.iter().map(|(fit, _)| *fit).max();
         directories.extend(
             candidates
@@ -135,28 +138,30 @@ fn limitations(snapshot: &Snapshot, record: &RolloutRecord, listeners: &Stageabl
     if listeners.unstageable > 0 {
         warnings.push(message!(
             RolloutNotStaged,
-            "listeners that cannot be staged, such as ZooKeeper clients, get the change last and unchecked: {count}",
+            "listeners that cannot be staged, such as ZooKeeper clients or other teams, get the change last and unchecked: {count}",
             count = listeners.unstageable
         ));
     }
-    let checked = find_endpoints(snapshot, record, |host| listeners.hosts.contains(host)).len();
-    if checked < listeners.hosts.len() {
+    let checked = find_endpoints(snapshot, record, &listeners.participants()).len();
+    if checked < listeners.reports.len() {
         warnings.push(message!(
             RolloutUnchecked,
-            "{count} of {total} instances cannot be checked, because no HTTP service is registered at their address",
-            count = listeners.hosts.len() - checked,
-            total = listeners.hosts.len()
+            "{count} of {total} instances cannot be checked, because their account has no HTTP service at their address",
+            count = listeners.reports.len() - checked,
+            total = listeners.reports.len()
         ));
     }
     warnings
 }
 
 /// A rollout before its first stage.
+#[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
 fn new_record(
     snapshot: &Snapshot,
     caller: &Caller,
     request: StartRollout,
     write: &PlannedWrite,
+    owner: Option<String>,
     listeners: &StageableListeners,
 ) -> OperationResult<RolloutRecord> {
     let id = &write.id;
@@ -173,6 +178,7 @@ fn new_record(
         base: write.changed,
         content_md5: content_md5(&request.content),
         account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
+        owner,
         services: find_services(snapshot, caller, id, &policy, listeners),
         rollout: Rollout {
             id: snapshot.state().zxid().0,
@@ -199,6 +205,7 @@ fn new_record(
 
 impl Operations {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn start_rollout(
         self: &Arc<Self>,
         caller: &Caller,
@@ -213,13 +220,17 @@ impl Operations {
         let write = planned.writes[0].clone();
         let dry_run = ChangeOptions::new(true, None, None);
         let mut change = self.publish(snapshot.clone(), caller, planned, &dry_run).await?;
-        let listeners = self.stageable_listeners(&config).await;
+        let all = self.catalog.config_listeners(&id).await;
+        let readers = StageableListeners::new(snapshot.state(), &config, None, &all);
+        // The author may be allowed to change the config without seeing its application.
+        let owner = readers.find_owner(&self.catalog.unrestricted_view().await?, &id);
+        let listeners = StageableListeners::new(snapshot.state(), &config, owner.as_deref(), &all);
         if change.writes.is_empty() || listeners.hosts.is_empty() {
             return self.publish_unstaged(caller, direct, &listeners).await;
         }
 
         let is_dry_run = request.dry_run;
-        let record = new_record(&snapshot, caller, request, &write, &listeners)?;
+        let record = new_record(&snapshot, caller, request, &write, owner, &listeners)?;
         change.dry_run = is_dry_run;
         for warning in limitations(&snapshot, &record, &listeners) {
             change.warnings.push(warning.to_string());
@@ -291,6 +302,7 @@ impl Operations {
     }
 
     /// Checks the instances first, because only the failure of a canary that was healthy says anything about the change.
+    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     async fn write_first_stage(
         &self,
         snapshot: &Snapshot,

@@ -8,7 +8,7 @@ use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 
-use super::checks::StageableListeners;
+use super::listeners::{Participant, StageableListeners};
 use super::record::OpenRollout;
 use super::stages::enter_stage;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
@@ -80,6 +80,10 @@ fn plan_transition(open: &mut OpenRollout, transition: Transition, listeners: &S
         (Transition::Advance | Transition::Resume, Some((release, previous))) => {
             let mut audience = previous.clone();
             rollout.stage += usize::from(transition == Transition::Advance);
+            // Another account may still listen at the host of a participant that has left.
+            rollout
+                .instances
+                .retain(|one| listeners.reports.contains_key(&Participant::of(one)));
             enter_stage(rollout, &mut audience, &listeners.hosts, now);
             if audience != *previous {
                 change.canary_writes.push(rewrite(config, release, Some(audience)));
@@ -135,6 +139,7 @@ pub(super) fn describe_step(rollout: &Rollout) -> String {
 
 impl Operations {
     /// Returns the rollout after the transition.
+    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn apply_transition(
         &self,
         snapshot: &Snapshot,

@@ -41,8 +41,7 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
             .collect(),
     };
     let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.data_id)).collect();
-    let is_readable =
-        |id: &ConfigId| snapshot.shows_config(id) && (caller.overrides_acls() || !id.is_protected(snapshot.state()));
+    let is_readable = |id: &ConfigId| snapshot.shows_content(caller, id);
     let deadline = Instant::now() + DIFF_TIME;
     let mut diff_bytes = 0;
     let mut rows = Vec::new();

@@ -75,7 +75,7 @@ impl Selection {
         let mut selection = Selection::default();
         let mut bytes = 0;
         for id in ids {
-            if names.is_empty() && id.is_protected(snapshot.state()) && !caller.overrides_acls() {
+            if names.is_empty() && !snapshot.shows_content(caller, &id) {
                 selection.skipped.push(skipped(&id, SkipReason::Protected));
                 continue;
             }

@@ -1,5 +1,6 @@
 //! Decides what needs an operator. `problem_report.rs` collects the sources.
 
+mod accounts;
 mod losses;
 mod mutes;
 mod rejections;
@@ -24,18 +25,21 @@ use orana_state::audit::AuditEntry;
 use orana_state::{Address, State};
 use ring::digest;
 
+pub(crate) use self::accounts::ProblemAccounts;
+pub(super) use self::accounts::provider_account;
 pub(super) use self::losses::{CRASH_PERIOD, join_losses, provider_ids};
 use self::losses::{Crashes, member_hint, of_reconnects};
 pub(super) use self::mutes::parse_service_id;
 pub(super) use self::rejections::{REJECTION_PERIOD, is_of_application};
 pub(crate) use self::summary::summarize;
 use super::service_health::ServiceHealth;
+use crate::fair_share::truncate_each;
 use crate::monitor::jumps::ErrorJump;
 
-/// In each namespace, so that one team cannot displace the problems of another. The console shows fewer.
+/// In each namespace, whose accounts share them. The console shows fewer.
 pub(super) const MAX_PROBLEMS_OF_A_KIND: usize = 200;
 /// An expiry is a problem for this long.
-const RECENT_PERIOD: Duration = Duration::from_mins(30);
+pub(super) const RECENT_PERIOD: Duration = Duration::from_mins(30);
 /// After this time without a local instance, a service counts as moved to another site.
 const MOVE_PERIOD: Duration = Duration::from_hours(24);
 
@@ -50,6 +54,8 @@ pub(super) struct ProblemSources<'a> {
     pub(super) departures: Vec<EventEntry>,
     /// The same for lost connections and leases, as far back as [`CRASH_PERIOD`].
     pub(super) crashes: Vec<EventEntry>,
+    /// The same for expired and preserved leases, as far back as [`RECENT_PERIOD`].
+    pub(super) expiries: Vec<EventEntry>,
     /// The latest removals from the services in `crashes`.
     pub(super) removals: Vec<EventEntry>,
     pub(super) member_events: Vec<MemberEvent>,
@@ -67,6 +73,7 @@ pub(super) struct ProblemSources<'a> {
     pub(super) rules: Vec<RuleSummary>,
     pub(super) drains: Vec<Drain>,
     pub(super) corrupt: Vec<CorruptRecord>,
+    pub(super) accounts: ProblemAccounts,
 }
 
 impl ProblemSources<'_> {
@@ -125,22 +132,13 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<OpenProblem>, 
         hint,
     ];
     let mut problems = kinds.concat();
-    omitted += keep_first_of_each(&mut problems, MAX_PROBLEMS_OF_A_KIND, |one| {
-        (one.kind, one.namespaces.clone())
-    });
+    omitted += truncate_each(
+        &mut problems,
+        MAX_PROBLEMS_OF_A_KIND,
+        |one| (one.kind, one.namespaces.clone()),
+        |one| sources.accounts.of_problem(one),
+    );
     (problems, omitted)
-}
-
-/// Keeps the first `limit` items with each key. Returns the number of the others.
-pub(super) fn keep_first_of_each<T, K: Ord>(items: &mut Vec<T>, limit: usize, key_of: impl Fn(&T) -> K) -> usize {
-    let total = items.len();
-    let mut counts = BTreeMap::new();
-    items.retain(|item| {
-        let count = counts.entry(key_of(item)).or_insert(0);
-        *count += 1;
-        *count <= limit
-    });
-    total - items.len()
 }
 
 /// Gives each problem its ID, its summary and its mute.
@@ -271,9 +269,16 @@ fn of_failing_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> (
         .filter(|one| one.is_failing() && !is_out_on_purpose(one, sources.now))
         .collect();
     failing.sort_by_key(|service_health| Reverse(service_health.consumers));
-    let omitted = keep_first_of_each(&mut failing, MAX_PROBLEMS_OF_A_KIND, |one| {
-        one.service.id.namespace.clone()
-    });
+    let omitted = truncate_each(
+        &mut failing,
+        MAX_PROBLEMS_OF_A_KIND,
+        |one| one.service.id.namespace.clone(),
+        |one| {
+            sources
+                .accounts
+                .of_subject(&one.service.id.namespace, &one.service.id.to_string())
+        },
+    );
     let describe = |service_health: &ServiceHealth| {
         let service = &service_health.service;
         if let Some(rule) = service_health.blocked_by() {
@@ -472,10 +477,7 @@ fn of_expiries(sources: &ProblemSources<'_>, explained: &BTreeSet<&str>) -> Vec<
         let is_recent = entry.at >= sources.now - RECENT_PERIOD;
         is_expiry && is_local_provider && is_recent && !explained.contains(&*entry.address)
     };
-    // A busy namespace can fill the departures, but each namespace has its share of the crashes.
-    let is_displaced = |entry: &&EventEntry| sources.departures.last().is_none_or(|oldest| entry.at < oldest.at);
-    let displaced = sources.crashes.iter().filter(is_displaced);
-    for entry in sources.departures.iter().chain(displaced).filter(is_recent_expiry) {
+    for entry in sources.expiries.iter().filter(is_recent_expiry) {
         let host = Address::parse(&entry.address).host.into_owned();
         by_host.entry((host, &entry.namespace)).or_default().push(entry);
     }
@@ -570,6 +572,7 @@ mod tests {
         let sources = ProblemSources {
             now: Timestamp::from_secs(200),
             departures: events.to_vec(),
+            expiries: events.to_vec(),
             removals: events.to_vec(),
             crashes: crashes.cloned().collect(),
             member_events,
@@ -615,10 +618,13 @@ mod tests {
     fn later_departures_do_not_displace_an_expiry() {
         let sources = ProblemSources {
             departures: vec![event(9, "ship", "b:1", EventKind::Removed)],
-            crashes: vec![event(1, "pay", "a:1", EventKind::Expired)],
+            expiries: vec![
+                event(1, "pay", "a:1", EventKind::Expired),
+                event(1, "pay", "c:1", EventKind::SelfPreservation),
+            ],
             ..ProblemSources::default()
         };
-        assert_eq!(of_expiries(&sources, &BTreeSet::new()).len(), 1);
+        assert_eq!(of_expiries(&sources, &BTreeSet::new()).len(), 2);
     }
 
     #[test]
@@ -662,6 +668,20 @@ mod tests {
     }
 
     #[test]
+    fn the_crashes_of_one_account_do_not_hide_that_of_another_in_its_namespace() {
+        let mut sources = ProblemSources::default();
+        let flood = (0..MAX_PROBLEMS_OF_A_KIND).map(|number| ("eve", format!("a{number}")));
+        for (account, service) in flood.chain([("ann", "pay".to_owned())]) {
+            sources.crashes.push(event(1, &service, "a:1", EventKind::Expired));
+            sources
+                .accounts
+                .add("public", service, Some(orana_state::AccountId::new(account)));
+        }
+        let (problems, omitted) = find_problems(&sources);
+        assert_eq!((&*problems.last().unwrap().subject, omitted), ("pay", 1));
+    }
+
+    #[test]
     fn problems_come_in_the_order_of_their_urgency() {
         let snapshot = snapshot_of(&[
             "dubbo://h:1/a.Fine",
@@ -691,7 +711,7 @@ mod tests {
                 OpenProblem::new(OpenProblemKind::Unreachable, "m:7711"),
             ],
             services: &Vec::from_iter(snapshot.services().map(service_health)),
-            departures: vec![
+            expiries: vec![
                 expiry("h:1", Side::Provider, EventKind::SelfPreservation),
                 expiry("h:2", Side::Provider, EventKind::Expired),
                 expiry("c1", Side::Consumer, EventKind::Expired),

@@ -209,6 +209,7 @@ impl Operations {
     }
 
     /// At the leader: deletes the mutes that have ended.
+    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) async fn remove_ended_mutes(self: &Arc<Self>, now: Timestamp) -> OperationResult<()> {
         if self
             .member

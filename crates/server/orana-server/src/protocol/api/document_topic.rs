@@ -108,6 +108,7 @@ impl DocumentTopic {
             description: ConfigListener {
                 protocol: ProtocolKind::Http,
                 address: server.client,
+                account: server.caller.account_name(),
                 label: server.label(),
                 is_current: false,
                 rejection: None,

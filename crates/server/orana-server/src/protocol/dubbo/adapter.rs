@@ -214,6 +214,7 @@ impl SubscriberSource for DubboAdapter {
                     subscriber: Subscriber {
                         protocol: ProtocolKind::Dubbo,
                         address: session.peer,
+                        account: None,
                         label: ClientLabel::default(),
                         revision: if subscription.is_delivering() { 0 } else { i64::MAX },
                         lease,

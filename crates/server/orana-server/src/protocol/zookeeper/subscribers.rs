@@ -168,6 +168,7 @@ impl SubscriberSource for ZooKeeperAdapter {
                         subscriber: Subscriber {
                             protocol: ProtocolKind::ZooKeeper,
                             address: connection.peer,
+                            account: None,
                             label: ClientLabel::default(),
                             revision,
                             lease: connection.session.get().map(|session| session.lease),
@@ -191,6 +192,7 @@ impl SubscriberSource for ZooKeeperAdapter {
         let listeners = connections.iter().map(|connection| ConfigListener {
             protocol: ProtocolKind::ZooKeeper,
             address: connection.peer,
+            account: connection.permissions.caller().account_name(),
             label: ClientLabel::default(),
             is_current: true,
             rejection: None,

@@ -105,6 +105,7 @@ impl State {
         if changes.len() > start {
             self.report_instances(
                 &server_command(),
+                None,
                 &CommandEffect::RecordWritten,
                 &changes[start..],
                 observers,

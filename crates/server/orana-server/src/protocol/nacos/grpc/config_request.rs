@@ -24,11 +24,15 @@ const LISTENED: &str = "ConfigChangeBatchListenResponse";
 const NOT_FOUND: i64 = 300;
 
 /// Describes a client among the listeners of a configuration.
-struct ListeningConnection(Weak<ClientConnection>);
+struct ListeningConnection {
+    connection: Weak<ClientConnection>,
+    /// Each request of a connection has its own credentials. These are the ones that subscribed.
+    account: Option<Arc<str>>,
+}
 
 impl ListenerSource for ListeningConnection {
     fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
-        let Some(connection) = self.0.upgrade() else {
+        let Some(connection) = self.connection.upgrade() else {
             return Vec::new();
         };
         let client = connection.config_client(connection.config_tag.lock().clone());
@@ -36,6 +40,7 @@ impl ListenerSource for ListeningConnection {
         let listener = configs.get(config).map(|subscription| ConfigListener {
             protocol: ProtocolKind::Nacos,
             address: connection.peer,
+            account: self.account.clone(),
             label: connection.label(),
             is_current: subscription.is_current(&client),
             rejection: None,
@@ -192,7 +197,10 @@ fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> R
             return Err(encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message).into());
         }
         let connection = Arc::downgrade(context.connection);
-        let source = Arc::new(ListeningConnection(connection.clone()));
+        let source = Arc::new(ListeningConnection {
+            connection: connection.clone(),
+            account: context.caller.account_name(),
+        });
         let key = Arc::new(key.clone());
         let on_change = move || {
             if let Some(connection) = connection.upgrade() {

@@ -202,6 +202,7 @@ impl SubscriberSource for NacosGrpcAdapter {
                     let subscriber = entry.or_insert_with(|| Subscriber {
                         protocol: ProtocolKind::Nacos,
                         address: connection.peer,
+                        account: None,
                         label: connection.label(),
                         revision: i64::MAX,
                         lease: connection.lease(),

@@ -88,6 +88,7 @@ fn open(request: &ConfigRequest) -> Result<LongPoll, ConfigError> {
     let listener = ConfigListener {
         protocol: ProtocolKind::Nacos,
         address: (request.caller.origin().address, 0).into(),
+        account: request.caller.account_name(),
         label: ClientLabel::new(
             request.header("Client-AppName").unwrap_or_default(),
             request.header("Client-Version").unwrap_or_default(),
