@@ -215,7 +215,7 @@ impl ClientConnection {
                 Some(DeferredRequest::Ready { xid, zxid, code }) => {
                     queue.release_held_events();
                     queue.reply_code(xid, zxid, code);
-                    if !matches!(code, ErrorCode::Ok | ErrorCode::NoAuth) {
+                    if matches!(code, ErrorCode::AuthFailed | ErrorCode::Unimplemented) {
                         queue.close(CloseState::AfterFlush);
                     }
                 }

@@ -49,7 +49,7 @@ pub(super) enum DeferredRequest {
         identities: ClientIdentities,
         since: Instant,
     },
-    /// A reply that does not depend on the state. After an error, the connection closes.
+    /// A reply that does not depend on the state. After a failed login or an unknown operation, the connection closes.
     Ready { xid: i32, zxid: i64, code: ErrorCode },
 }
 
