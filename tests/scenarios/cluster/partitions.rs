@@ -20,7 +20,7 @@ use orana_tests::interop::nacos_sdk::{self, NacosSdk};
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TestScenario, run_scenario, tier};
-use orana_wire::dubbo::url::JavaPackage;
+use orana_wire::dubbo::JavaPackage;
 use orana_wire::nacos::content_md5;
 use orana_wire::nacos::setup::HealthCheckRequest;
 use serde_json::json;
@@ -190,6 +190,42 @@ fn a_publish_that_failed_in_a_partition_does_not_undo_a_later_rollback() {
         let (_, content) = isolated.try_nacos("GET cs/configs", "", &[("dataId", "limit"), ("group", "SHOP")])?;
         ensure!(content == "3", "the content is `{content}` again");
         Ok(())
+    });
+}
+
+#[tier(quick)]
+fn an_isolated_member_acknowledges_no_write_that_only_matches_its_stale_data() {
+    run_scenario("partition-no-op", 0, |scenario| {
+        let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
+        let (followers, _) = cluster.members.roles()?;
+        let ports = cluster.ports[followers[0]];
+        ProtocolClients::new(ports)?.register_in_eureka(&eureka_instance("shop", 2))?;
+        let instance = format!("PUT /v1/services/shop/instances/{HOST}:2");
+        let nacos_instance = format!("PUT /nacos/v1/ns/instance?serviceName=shop&ip={HOST}&port=2&enabled=true");
+        let nacos_service = "PUT /nacos/v1/ns/service?serviceName=shop&protectThreshold=0.5";
+        let writes = [
+            (ports.http, instance.as_str(), json!({"enabled": true})),
+            (ports.http, "PUT /v1/services/shop/sites", json!({"policy": "local"})),
+            (ports.http, "PUT /v1/configs/public/SHOP/limit", json!(1)),
+            (ports.nacos, nacos_instance.as_str(), json!({})),
+            (ports.nacos, nacos_service, json!({})),
+            (ports.eureka, "DELETE /eureka/apps/SHOP/eureka-2/status", json!({})),
+        ];
+        let api = AdminClient::new(ports.http);
+        api.with("If-None-Match: *").expect(201, writes[2].1, "1")?;
+        let expect_all = |status| {
+            writes.iter().try_for_each(|(port, line, body)| {
+                let client = AdminClient::new(*port).with("If-Match: *");
+                client.expect(status, line, body).map(drop)
+            })
+        };
+        expect_all(200)?;
+
+        network.drop_packets_of(followers[0])?;
+        eventually(MAX_WAIT, || api.expect(503, "GET /health/writable", ""))?;
+
+        // The majority may have changed any of these by now.
+        expect_all(503)
     });
 }
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
-use orana_member::{MemberHandle, MemberQueryHandler};
+use orana_member::{MemberError, MemberHandle, MemberQueryHandler};
 use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
 use tokio::sync::{Semaphore, watch};
 
@@ -216,6 +216,21 @@ impl Catalog {
             search(&catalog.member.clone_state())
         });
         found.await?
+    }
+
+    /// Applies everything that any member has acknowledged so far. A write that seems to change nothing must not succeed
+    /// without this, because this member may have missed the change that the write is meant to undo.
+    ///
+    /// # Errors
+    /// If there is no quorum. During an outage, it fails without waiting.
+    pub async fn catch_up(&self) -> Result<(), MemberError> {
+        if self.member.has_lost_quorum() {
+            self.member.check_quorum()?;
+        }
+        if self.member.has_other_members() {
+            self.member.catch_up().await?;
+        }
+        Ok(())
     }
 
     /// Executes a command. `subject` names the path in a rejection by an ACL.

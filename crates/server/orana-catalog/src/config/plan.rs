@@ -399,10 +399,7 @@ impl Catalog {
             let mut planned = self.plan_publication(caller, id, publication);
             // A lagging follower can mistake a write for a repetition, or reject a correct checksum.
             if matches!(planned, Ok(None) | Err(CatalogError::Replaced(_))) && may_lag() {
-                if self.member.has_lost_quorum() {
-                    self.member.check_quorum()?;
-                }
-                self.member.catch_up().await?;
+                self.catch_up().await?;
                 planned = self.plan_publication(caller, id, publication);
             }
             let Some(plan) = planned? else {

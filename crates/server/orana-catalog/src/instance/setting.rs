@@ -150,6 +150,7 @@ impl Catalog {
         let directory = service.directory();
         let subject = format!("{} of {service}", key.address());
         self.check_right_to_settings(caller, directory, "change instance")?;
+        self.catch_up().await?;
         for _ in 0..MAX_ATTEMPTS {
             let listing = self.index.listing(directory);
             let mut instances = listing.instances_of(service.key()).iter();

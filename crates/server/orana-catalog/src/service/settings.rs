@@ -216,6 +216,7 @@ impl Catalog {
     ) -> Result<(), E> {
         let directory = service.directory();
         self.check_right_to_settings(caller, directory, "change service")?;
+        self.catch_up().await.map_err(CatalogError::from)?;
         for _ in 0..MAX_ATTEMPTS {
             let stored = self.member.read(|state| ServiceSettings::read(state, service));
             let (before, changed) = stored.map_err(CatalogError::from)?;

@@ -130,7 +130,7 @@ impl Operations {
         if target.namespace.is_some() || caller.may_write_in("*") {
             return Ok(target);
         }
-        self.catch_up_with_cluster().await?;
+        self.catalog.catch_up().await?;
         let snapshot = self.catalog.unrestricted_view().await?;
         let mut namespaces = BTreeSet::new();
         for (service, instance) in target.instances(&snapshot) {
@@ -167,7 +167,7 @@ impl Operations {
         request: &StartDrain,
     ) -> OperationResult<DrainStatus> {
         // A deployment may have just seen the replacement at another member.
-        self.catch_up_with_cluster().await?;
+        self.catalog.catch_up().await?;
         // An attempt is repeated only if a concurrent drain has succeeded, so some drain always makes progress.
         let address = loop {
             // Before the snapshot, whose services then include all drains up to this one.
@@ -226,18 +226,8 @@ impl Operations {
         if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
             return Ok(id);
         }
-        self.catch_up_with_cluster().await?;
+        self.catalog.catch_up().await?;
         self.member.read(|state| target.find(state, caller))
-    }
-
-    async fn catch_up_with_cluster(&self) -> OperationResult<()> {
-        if self.member.has_lost_quorum() {
-            self.member.check_quorum()?;
-        }
-        if self.member.has_other_members() {
-            self.member.catch_up().await?;
-        }
-        Ok(())
     }
 
     /// Lists a drained address again.

@@ -8,7 +8,8 @@ use orana_access::{Caller, random_text};
 use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
-    Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Snapshot, Version,
+    Access, Audience, Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service,
+    Snapshot, Version,
 };
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
@@ -207,6 +208,18 @@ impl PlannedChange {
 }
 
 impl Operations {
+    /// Checks that configs still have these revisions. A change without writes has no command that would check it.
+    async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> OperationResult<()> {
+        self.catalog.catch_up().await?;
+        let snapshot = self.catalog.view(caller).await?;
+        for (id, changed) in bases {
+            if snapshot.config(id)?.changed != *changed {
+                return Err(CatalogError::Replaced(id.display_data_id()).into());
+            }
+        }
+        Ok(())
+    }
+
     /// Checks a change and finds its effect. Then writes it, unless it is a dry run.
     #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn publish(
@@ -216,6 +229,7 @@ impl Operations {
         mut change: PlannedChange,
         options: &ChangeOptions,
     ) -> OperationResult<ChangeResult> {
+        let bases = Vec::from_iter(change.writes.iter().map(|write| (write.id.clone(), write.changed)));
         // A viewer could otherwise guess a masked value by trying content until the diff is empty.
         if change.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
             change.writes.retain(PlannedWrite::changes_anything);
@@ -241,7 +255,9 @@ impl Operations {
 
         let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
         let mut written = None;
-        if !options.dry_run && !plan.is_empty() {
+        if !options.dry_run && plan.is_empty() {
+            self.confirm_unchanged(caller, &bases).await?;
+        } else if !options.dry_run {
             if let Some(due_at) = revert_at {
                 let name = random_text().map_err(OperationError::internal)?;
                 plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));

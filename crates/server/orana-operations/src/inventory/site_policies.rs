@@ -141,6 +141,7 @@ impl Operations {
         caller: &Caller,
         request: SetSitePolicy,
     ) -> OperationResult<ServiceSites> {
+        self.catalog.catch_up().await?;
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&snapshot, caller, wanted)?;

@@ -186,7 +186,7 @@ pub(super) async fn delete(server: InstanceServer, path: PathName) -> Result<Sta
     document.check_writing(&server.caller)?;
     match &document.config {
         Some(id) if document.node().is_none() => {
-            server.catch_up().await?;
+            server.catalog().catch_up().await?;
             if server.member().read(|state| document.revision(state)) == 0 {
                 return Err(ApiError::not_found(format!("there is no document `{}`", document.path)));
             }
@@ -208,7 +208,7 @@ async fn write_record(
 ) -> Result<(), ApiError> {
     let mut replaced_md5 = None;
     if let Some(expected) = expected {
-        server.catch_up().await?;
+        server.catalog().catch_up().await?;
         let present = server.member().read(|state| document.read(state));
         if present.version != expected {
             return Err(changed_by_another_client());
@@ -234,7 +234,7 @@ async fn write_config(
     text: Option<ContentBytes>,
     expected: Option<i32>,
 ) -> Result<(), ApiError> {
-    server.catch_up().await?;
+    server.catalog().catch_up().await?;
     let author = Author::Client(&server.caller);
     let event = if text.is_some() {
         AuditEvent::ConfigPublished(id.to_name())

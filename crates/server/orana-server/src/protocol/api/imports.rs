@@ -154,7 +154,7 @@ fn checkpoint_source(source: PathName) -> Result<String, ApiError> {
 )]
 pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
     let source = checkpoint_source(source)?;
-    server.catch_up().await?;
+    server.catalog().catch_up().await?;
     let checkpoint = server.member().read(|state| {
         state
             .record(Area::Imports, &[&source])

@@ -183,18 +183,6 @@ impl InstanceServer {
     pub(super) fn is_news(&self, known: Option<i64>, revision: i64) -> bool {
         known != Some(revision) && (is_provisional_revision(revision) || !self.is_behind(known))
     }
-
-    /// Applies what another member may have acknowledged a moment ago.
-    pub(super) async fn catch_up(&self) -> Result<(), ApiError> {
-        // A provider that starts during an outage must not wait for each of its documents.
-        if self.member().has_lost_quorum() {
-            self.member().check_quorum()?;
-        }
-        if self.member().has_other_members() {
-            self.member().catch_up().await?;
-        }
-        Ok(())
-    }
 }
 
 /// The service in the path of a request.

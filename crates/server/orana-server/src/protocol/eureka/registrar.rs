@@ -249,6 +249,7 @@ impl EurekaRegistrar<'_> {
         status: Option<InstanceStatus>,
         last_dirty: Option<u64>,
     ) -> Result<(), EurekaError> {
+        self.catalog.catch_up().await?;
         let stored = self.require(name).await?;
         if stored.status_override.is_none() {
             return Ok(());
