@@ -16,6 +16,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{TestScenario, run_scenario, tier};
+use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
@@ -95,6 +96,22 @@ fn a_member_without_quorum_treats_an_unknown_token_as_an_outage() {
 }
 
 #[tier(interop)]
+fn a_load_balancer_restart_fails_no_call_in_a_secured_cluster() {
+    run_scenario("sdk-outages-balancer", 0, |scenario| {
+        for scheme in ["orana", "nacos", "zookeeper", "eureka"] {
+            let settings = [("anonymous", "none")];
+            let mut registry = Registry {
+                cluster: ProtocolCluster::start(scenario, 3, &settings)?,
+                scheme,
+                cache_file: scenario.dir().join(scheme),
+            };
+            restart_load_balancer(&mut registry).context(scheme)?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(interop)]
 fn the_first_call_waits_for_a_slow_registry() {
     run_scenario("sdk-outages-slow", 0, |scenario| {
         let mut registry = Registry::start(scenario, "orana", "slow")?;
@@ -160,6 +177,41 @@ fn drain_around_a_reconnect(registry: &Registry) -> Result<()> {
     let calls = [caller.call_dubbo(), caller.call_http()];
     ensure!(calls.iter().all(Result::is_err), "{calls:?}");
     Ok(())
+}
+
+/// All clients lose their connections at once. The caller returns first, and gets no help from `recovery-grace`.
+fn restart_load_balancer(registry: &mut Registry) -> Result<()> {
+    let data = registry.cluster.members.server(0).data();
+    let admin = eventually(TIMEOUT, || {
+        AdminClient::new(registry.cluster.ports[0].http).set_up(&data)
+    })?;
+    let account = admin.expect(
+        201,
+        "POST /v1/service-accounts",
+        json!({"name": "shop", "role": "client"}),
+    )?;
+    let token = account["token"].as_str().context("a token")?;
+    let login = format!("&username=shop&password={token}");
+    let (provider_proxy, address) = registry.proxied_address()?;
+    // A member recognizes a restart by at least ten closed connections.
+    let providers = Result::<Vec<_>>::from_iter((0..6).map(|_| Provider::start(&format!("{address}{login}"))))?;
+    let (caller_proxy, address) = registry.proxied_address()?;
+    let caller = Caller::start(&format!("{address}{login}"))?;
+    providers.iter().try_for_each(|provider| caller.wait_for(provider))?;
+    // Self-preservation keeps only instances that have been renewed.
+    thread::sleep(OUTAGE);
+
+    caller.call_during(|| {
+        provider_proxy.cut();
+        caller_proxy.cut();
+        thread::sleep(Duration::from_secs(1));
+        caller_proxy.restore();
+        thread::sleep(OUTAGE);
+        provider_proxy.restore();
+        thread::sleep(OUTAGE);
+        Ok(())
+    })?;
+    providers.iter().try_for_each(|provider| caller.wait_for(provider))
 }
 
 fn start_during_an_outage(registry: &mut Registry) -> Result<()> {

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_core::Timestamp;
+use orana_core::registry::NO_QUORUM_SUFFIX;
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
 use tokio::sync::Notify;
 
@@ -166,9 +167,10 @@ impl MemberHandle {
         hello.cluster.unwrap_or(ClusterId(hello.member.0))
     }
 
-    /// The cluster ID by which the SDK learns that no data was lost. `None` without quorum, when lists may be incomplete.
-    pub fn cluster_id_for_clients(&self) -> Option<String> {
-        (!self.has_lost_quorum()).then(|| self.cluster_id().to_string())
+    /// The cluster ID by which the SDK learns that no data was lost. Without quorum, it ends in [`NO_QUORUM_SUFFIX`].
+    pub fn cluster_id_for_clients(&self) -> String {
+        let suffix = if self.has_lost_quorum() { NO_QUORUM_SUFFIX } else { "" };
+        format!("{}{suffix}", self.cluster_id())
     }
 
     /// Whether a quorum is connected, as far as this member knows.

@@ -270,7 +270,7 @@ pub struct StoredDocument {
 pub struct HttpMemberList {
     /// `HOST:PORT` of the HTTP API of each member.
     pub members: Vec<String>,
-    /// Changes when the cluster starts over with other data. Absent while the member has lost quorum.
+    /// Changes when the cluster starts over with other data. Ends in `;no-quorum` while the member has lost quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
 }

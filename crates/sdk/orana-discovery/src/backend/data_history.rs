@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_core::registry::NO_QUORUM_SUFFIX;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -15,21 +16,23 @@ struct State {
     has_connected: bool,
     /// The latest ID that any server has reported.
     cluster: Option<String>,
-    /// Whether the current server has reported it.
+    /// Whether the current server has reported it, and had quorum.
     is_confirmed: bool,
     maybe_lost_at: Option<Instant>,
 }
 
 impl DataHistory {
-    /// `cluster` is the ID that the server has reported. Other products and members without quorum report none. Must be
-    /// called before a list of that server is passed on.
-    pub(super) fn record_connection(&self, cluster: Option<String>, now: Instant) {
+    /// `reported` is the server's cluster ID; other products have none. Must be called before a list of that server is
+    /// passed on.
+    pub(super) fn record_connection(&self, reported: Option<String>, now: Instant) {
+        let has_quorum = reported.as_ref().is_some_and(|id| !id.ends_with(NO_QUORUM_SUFFIX));
+        let cluster = reported.map(|id| id.trim_end_matches(NO_QUORUM_SUFFIX).to_owned());
         let mut state = self.0.lock();
-        if state.has_connected && (cluster.is_none() || cluster != state.cluster) {
+        if state.has_connected && (!has_quorum || cluster != state.cluster) {
             state.maybe_lost_at = Some(now);
         }
         state.has_connected = true;
-        state.is_confirmed = cluster.is_some();
+        state.is_confirmed = has_quorum;
         state.cluster = cluster.or(state.cluster.take());
     }
 
@@ -48,7 +51,7 @@ mod tests {
         let (start, period) = (Instant::now(), Duration::from_secs(15));
         let history = DataHistory::default();
         history.record_connection(Some("a".to_owned()), start);
-        history.record_connection(None, start);
+        history.record_connection(Some("a;no-quorum".to_owned()), start);
         history.record_connection(Some("a".to_owned()), start + period);
         assert!(history.has_kept_data(period, start + period));
     }
@@ -60,6 +63,9 @@ mod tests {
             ([Some("a"), Some("a"), Some("a")], true),
             ([Some("a"), Some("b"), Some("b")], false),
             ([Some("a"), None, Some("a")], false),
+            ([Some("a"), Some("a;no-quorum"), Some("a")], false),
+            ([Some("a;no-quorum"), Some("a"), Some("a")], true),
+            ([Some("a;no-quorum"), Some("b"), Some("b")], false),
             ([None, None, None], false),
         ] {
             let history = DataHistory::default();

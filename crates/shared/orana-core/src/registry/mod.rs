@@ -14,9 +14,12 @@ pub use protocol::{CONSUMER_PROTOCOL, EMPTY_PROTOCOL, RuleProtocol, is_reserved_
 pub use provider_id::ProviderId;
 pub use selector::{ServiceSelector, selects_several_groups};
 
-/// The header or attachment in which a member with quorum sends its cluster ID over the Nacos, Eureka and Dubbo protocols.
+/// The header or attachment in which a member sends its cluster ID over the Nacos, Eureka and Dubbo protocols.
 /// An unchanged ID tells the SDK that the registry has kept its data.
 pub const CLUSTER_ID_HEADER: &str = "orana-cluster-id";
 
 /// The same for ZooKeeper, which has no headers: `getData` on this path returns the ID. The node is not part of the tree.
 pub const CLUSTER_ID_PATH: &str = "/zookeeper/orana-cluster-id";
+
+/// Follows the cluster ID, on every protocol, while the member has lost quorum and its lists may be incomplete.
+pub const NO_QUORUM_SUFFIX: &str = ";no-quorum";

@@ -197,7 +197,7 @@ pub(super) async fn list_members(server: InstanceServer) -> Json<HttpMemberList>
     let member = server.member();
     Json(HttpMemberList {
         members: member_addresses::addresses(member, AdvertisedPort::Api),
-        cluster: member.cluster_id_for_clients(),
+        cluster: Some(member.cluster_id_for_clients()),
     })
 }
 

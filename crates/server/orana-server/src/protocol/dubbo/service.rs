@@ -132,7 +132,7 @@ impl RegistryService {
         let urls: Vec<ServiceUrl> = lists.iter().flat_map(|list| list.registered()).cloned().collect();
         let package = self.package;
         let cluster = self.adapter.member.cluster_id_for_clients();
-        let attachments = cluster.into_iter().map(|id| (CLUSTER_ID_HEADER, id)).collect();
+        let attachments = [(CLUSTER_ID_HEADER, cluster)].into_iter().collect();
         Ok(encode_reply(&UrlList { urls: &urls, package })?.with_attachments(attachments))
     }
 }

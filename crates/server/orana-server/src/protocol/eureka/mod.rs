@@ -109,5 +109,5 @@ async fn serve(
         .respond(request, body)
         .await;
     let cluster = adapter.catalog.member().cluster_id_for_clients();
-    Ok((cluster.map(|id| [(CLUSTER_ID_HEADER, id)]), response).into_response())
+    Ok(([(CLUSTER_ID_HEADER, cluster)], response).into_response())
 }

@@ -148,9 +148,8 @@ impl ReadContext<'_> {
         let Some(path) = request.path.as_deref() else {
             return self.reject(xid, ErrorCode::MarshallingError, queue);
         };
-        if path == CLUSTER_ID_PATH
-            && let Some(id) = self.member.cluster_id_for_clients()
-        {
+        if path == CLUSTER_ID_PATH {
+            let id = self.member.cluster_id_for_clients();
             let zxid = queue.header_zxid(self.state.zxid(), None);
             return queue.reply(xid, zxid, |body| {
                 data_body(body, Some(id.as_bytes()), &wire::Stat::default())

@@ -70,7 +70,8 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
                 support_ability_negotiation: true,
             };
             let mut response = encode_success("ServerCheckResponse", fields);
-            if let Some((metadata, id)) = response.metadata.as_mut().zip(adapter.member.cluster_id_for_clients()) {
+            if let Some(metadata) = &mut response.metadata {
+                let id = adapter.member.cluster_id_for_clients();
                 metadata.headers.insert(CLUSTER_ID_HEADER.to_owned(), id);
             }
             return response.into();
