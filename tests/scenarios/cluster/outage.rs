@@ -127,8 +127,9 @@ fn new_consumers_start_without_quorum_and_register_after_it() {
         let sdk = BuiltBinary(env!("CARGO_BIN_EXE_sdk-drill").into());
         let applications = [
             ("sdk", DubboApplication::from_program(scenario, &sdk, &registry)),
-            ("java27", java(DubboRelease::Java27)),
             ("java33", java(DubboRelease::Java33)),
+            // Last, because it stops retrying its registration after 40 seconds.
+            ("java27", java(DubboRelease::Java27)),
         ];
 
         cluster.kill(&[1, 2])?;

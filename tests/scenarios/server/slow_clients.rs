@@ -144,6 +144,7 @@ fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
         setup.create_large()?;
         let bystanders = Bystanders::start(&setup.server)?;
         let addresses = (1..=4).map(|number| Ipv4Addr::new(127, 8, 0, number));
+        let before = health::resident_mib(setup.process)?;
         let (peak, ()) = health::peak_while(setup.process, || {
             let mut slow = Vec::new();
             for address in addresses.clone() {
@@ -157,7 +158,10 @@ fn a_client_that_requests_a_gigabyte_and_does_not_read_is_disconnected() {
             Ok(())
         })?;
         setup.check_bystanders(bystanders, format!("{peak} MiB at most"))?;
-        ensure!(peak < 64, "{peak} MiB for four clients that do not read");
+        ensure!(
+            peak < before + 40,
+            "from {before} to {peak} MiB for four clients that do not read"
+        );
         health::ensure_healthy(&mut setup.server)
     });
 }
@@ -515,6 +519,7 @@ fn a_watcher_that_does_not_read_its_events_is_disconnected_at_its_limit() {
     run_scenario("slow-events", 0, |scenario| {
         let setup = ServerSetup::new(ServerProduct::Orana).setting(ServerProduct::Orana, "max-out-queue-bytes", "1MiB");
         let mut setup = SlowClientScenario::with(scenario, setup)?;
+        let before = health::peak_mib(setup.process)?;
         let address = Ipv4Addr::new(127, 8, 2, 1);
         let mut slow = setup.connection(address)?;
         let path = format!("/{}", "x".repeat(2000));
@@ -538,7 +543,7 @@ fn a_watcher_that_does_not_read_its_events_is_disconnected_at_its_limit() {
         setup.check_bystanders(bystanders, format!("disconnected after {writes} events"))?;
         slow.read_until_closed(WAIT_TIMEOUT)?;
         let peak = health::peak_mib(setup.process)?;
-        ensure!(peak < 64, "{peak} MiB");
+        ensure!(peak < before + 40, "from {before} to {peak} MiB");
         eventually(WAIT_LIMIT, || {
             ensure!(setup.server.four_letter_word("wchs")?.contains("Total watches:0"));
             Ok(())
