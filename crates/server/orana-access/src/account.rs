@@ -260,6 +260,15 @@ impl Account {
         bindings.any(|binding| binding.role >= Role::Client && binding.scopes.permit_writing(namespace, path))
     }
 
+    /// Whether an administrator has given it this application by name, so that it has not chosen the name itself.
+    pub fn is_assigned(&self, namespace: &str, application: &str) -> bool {
+        self.bindings.iter().any(|binding| {
+            binding.role >= Role::Client
+                && binding.scopes.permit_writing_in(namespace)
+                && binding.scopes.name_service(application)
+        })
+    }
+
     /// The password of a user, or the token with which the client of a service account has logged in.
     pub(crate) fn credential(&self) -> Option<&Credential> {
         self.credentials.first()

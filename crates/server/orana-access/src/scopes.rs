@@ -140,6 +140,12 @@ impl AccessScopes {
             .any(|set| set.of_kind("namespace").next().is_some() && set.allows("namespace", namespace))
     }
 
+    /// Whether a pattern for writing is this very name, as opposed to a wildcard or a group that includes it.
+    pub(crate) fn name_service(&self, name: &str) -> bool {
+        self.set("")
+            .is_some_and(|set| set.of_kind("service").any(|pattern| pattern.eq_ignore_ascii_case(name)))
+    }
+
     /// Whether `path` is a directory of the tree above allowed places. Clients must be able to find and create those.
     pub fn lead_through(&self, path: &str) -> bool {
         self.sets()

@@ -24,7 +24,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 pub(crate) use self::on_demand::ProbeSlots;
-pub use self::on_demand::{HttpProbe, ProbeOutcome};
+pub use self::on_demand::{HttpProbe, ProbeOutcome, ProbeOwner};
 use self::probe::CheckResult;
 use self::reach::AllowedTargets;
 use crate::{Author, Catalog, CatalogError, DEFAULT_CLUSTER, EntryRole, Instance, Listing, ServiceId};

@@ -41,7 +41,7 @@ pub use deregistration::{
     ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,
 };
 pub use error::CatalogError;
-pub use health_check::{HttpProbe, ProbeOutcome};
+pub use health_check::{HttpProbe, ProbeOutcome, ProbeOwner};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};
 pub use instance::{
     DEFAULT_WEIGHT, DisabledCause, EntryRole, Health, Instance, ListAudience, ListReader, ListedEntry,

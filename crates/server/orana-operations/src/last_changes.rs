@@ -3,6 +3,7 @@
 //! The table has a fixed size and no lock, because every write updates it while the state is locked. Subjects with
 //! the same hash share a slot, which at worst reloads a page without need.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use ahash::RandomState;
@@ -152,7 +153,8 @@ impl ChangeFilter {
             let categories = [Category::Consumers, Category::Configurators, Category::Routers];
             paths.extend(categories.map(|category| format!("{}/{}", path::parent(own), category.name())));
         }
-        let applications = service.mapped_applications.iter();
+        let hidden = BTreeSet::from_iter(&service.hidden_applications);
+        let applications = service.mapped_applications.iter().filter(|name| !hidden.contains(name));
         paths.extend(applications.map(|name| application_directory(name).path.to_string()));
         for path in &paths {
             self.add(ChangeKey::Path { namespace, path });

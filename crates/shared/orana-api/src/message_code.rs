@@ -28,6 +28,7 @@ pub enum MessageCode {
     CanaryOutdated,
     CanaryReleaseStays,
     CanaryUnmatched,
+    CautionHiddenApplication,
     CautionOnlyTagged,
     CautionOnlyTriple,
     CautionVipAddress,

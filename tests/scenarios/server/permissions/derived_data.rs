@@ -2,9 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::ensure_fields;
+use orana_tests::clients::raw_client::RawClient;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::client::{PermissionsClient, create_node, set_list, stranger_only};
 use super::fixture::{PermissionsFixture, TIMEOUT};
@@ -23,15 +24,21 @@ fn ensure_hidden(fixture: &PermissionsFixture, other: &PermissionsClient, path: 
     Ok(())
 }
 
+/// Registers a Dubbo 3 application that has no metadata document, and so may provide any interface.
+fn start_bank(root: &mut RawClient) -> Result<()> {
+    let instance = json!({"name": "bank", "id": "1", "address": "127.7.7.7", "port": 80,
+        "payload": {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
+            "metadata": {"dubbo.metadata.revision": "1"}}});
+    create_node(root, "/services/bank/1", &instance.to_string())?;
+    Ok(())
+}
+
 #[tier(basic)]
 fn problems_and_counts_reveal_no_foreign_or_protected_instance() {
     run_scenario("derived-problems", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
         let mut root = fixture.root.zookeeper()?;
-        let instance = json!({"name": "bank", "id": "1", "address": "127.7.7.7", "port": 80,
-            "payload": {"@class": "org.apache.dubbo.registry.zookeeper.ZookeeperInstance",
-                "metadata": {"dubbo.metadata.revision": "1"}}});
-        create_node(&mut root, "/services/bank/1", &instance.to_string())?;
+        start_bank(&mut root)?;
         create_node(&mut root, "/dubbo/cart.Spy/providers", "")?;
         create_node(&mut root, "/dubbo/mapping/cart.Spy", "bank")?;
         let consumer = "consumer%3A%2F%2F127.0.9.1%2Fcart.Spy%3Fapplication%3Dcart%26category%3Dconsumers";
@@ -53,6 +60,75 @@ fn problems_and_counts_reveal_no_foreign_or_protected_instance() {
             "overview",
             "fault-drained",
         )
+    });
+}
+
+/// Revisions count the writes of all teams, which is a stated limit.
+fn remove_revisions(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.remove("revision");
+            fields.values_mut().for_each(remove_revisions);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_revisions),
+        _ => {}
+    }
+}
+
+#[tier(basic)]
+fn mapping_an_interface_to_another_team_does_not_reveal_whether_it_runs() {
+    run_scenario("derived-mappings", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let cart = fixture.add_user("cart", "operator", "service:cart*")?;
+        let mut root = fixture.root.zookeeper()?;
+        let provider = "dubbo%3A%2F%2F127.0.9.1%3A80%2Fcart.Moved%3Fapplication%3Dcart";
+        create_node(&mut root, &format!("/dubbo/cart.Moved/providers/{provider}"), "")?;
+        let mut paths =
+            Vec::from(["services", "services?state=unknown", "applications", "search?q=cart"].map(String::from));
+        for (interface, applications) in [
+            ("cart.Spy", "bank"),
+            ("cart.Stopped", "bank,cart"),
+            ("cart.Moved", "bank,cart"),
+        ] {
+            create_node(&mut root, &format!("/dubbo/mapping/{interface}"), applications)?;
+            let consumer = format!(
+                "consumer%3A%2F%2F127.0.9.1%2F{interface}%3Fapplication%3Dcart%26category%3Dconsumers%26version%3D*"
+            );
+            create_node(&mut root, &format!("/dubbo/{interface}/consumers/{consumer}"), "")?;
+            paths.extend(
+                [
+                    "",
+                    "/instances",
+                    "/traffic",
+                    "/urls",
+                    "/explain",
+                    "/sites",
+                    "/compare?addresses=127.0.9.1:80,127.7.7.7:80",
+                ]
+                .map(|page| format!("services/{interface}{page}")),
+            );
+        }
+        let observe = |client: &PermissionsClient| -> Result<Vec<(u16, Value)>> {
+            let mut responses = Vec::new();
+            for path in &paths {
+                let (status, mut body) = client.api().request(&format!("GET /v1/{path}"), "")?;
+                ensure!(status == 200 || path.contains("compare"), "{path}: {body}");
+                remove_revisions(&mut body);
+                responses.push((status, body));
+            }
+            Ok(responses)
+        };
+        let (complete, limited) = (observe(&fixture.root)?, observe(&cart)?);
+
+        start_bank(&mut root)?;
+        ensure!(root.call(&set_list("/services/bank", stranger_only()))?.is_ok());
+
+        ensure!(observe(&fixture.root)? != complete);
+        for (before, after) in limited.iter().zip(observe(&cart)?) {
+            ensure!(*before == after, "{} has become {}", before.1, after.1);
+        }
+        let traffic = cart.api().get("services/cart.Moved/traffic")?;
+        ensure_fields(&traffic["cautions"], json!([{"code": "caution-hidden-application"}]))
     });
 }
 

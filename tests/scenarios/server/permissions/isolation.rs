@@ -248,7 +248,8 @@ fn an_account_cannot_use_the_name_of_a_foreign_application() {
                 .to_string()
                 .contains("127.7.7.7")
         );
-        cart.api().expect(403, "GET /v1/services/cart.Spy/instances", "")?;
+        let own = cart.api().get("services/cart.Spy/instances")?.to_string();
+        ensure!(own.contains("127.0.9.1") && !own.contains("127.7.7.7"), "{own}");
 
         let setting = "/dubbo/config/dubbo.application.migration.step";
         session.call(&requests::create(setting, b"FORCE_APPLICATION", NodeMode::Persistent))?;

@@ -1,4 +1,6 @@
-//! Who decides a rollout when two teams read a config. All clients connect from one address, as they do behind NAT.
+//! Rollouts and readiness gates that two teams share. All clients connect from one address, as they do behind NAT.
+
+use std::net::TcpListener;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::ensure_fields;
@@ -106,5 +108,64 @@ fn a_rollout_probes_no_instance_that_another_team_registers_at_a_listeners_addre
             {"host": WORKER, "account": "shop", "checks": [{"result": "no_endpoint"}]},
         ]);
         ensure_fields(&rollout["instances"], expected)
+    });
+}
+
+#[tier(basic)]
+fn a_team_cannot_take_over_a_config_by_naming_an_application_after_it() {
+    run_scenario("rollout-owners", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &SETTINGS)?;
+        let shop = fixture.add_user("shop", "client", "order read:*")?;
+        for (name, scopes, is_owner) in [
+            ("chosen", "group:DEFAULT_GROUP read:*", false),
+            ("wildcard", "group:DEFAULT_GROUP wild* read:*", false),
+            ("assigned", "assigned read:*", true),
+            ("writer", "writer*", true),
+        ] {
+            let team = fixture.add_user(name, "client", scopes)?;
+            let mut stream = team.stream(&format!(
+                "/v1/events?topics={TOPICS}/{name}-prod&address=127.0.57.3&application={name}"
+            ))?;
+            stream.find(|line| line.starts_with("id:")).context("an event")?;
+
+            let (rollout, _streams) = start_rollout(&fixture, &shop, &format!("{name}-prod"))?;
+
+            let checks_shop = rollout["instances"].to_string().contains("shop");
+            ensure!(checks_shop != is_owner, "{name}: {rollout}");
+        }
+        Ok(())
+    });
+}
+
+#[tier(interop)]
+fn the_hanging_instances_of_one_team_leave_probes_for_its_neighbors() {
+    /// More than the probes that may wait for one account.
+    const HANGING: u16 = 1_100;
+    run_scenario("gate-shares", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &SETTINGS)?;
+        let shop = fixture.add_user("shop", "client", "order")?;
+        let bank = fixture.add_user("bank", "client", "bank")?;
+        let settings = json!({"settings": {"delay": "1h", "max_wait": "1h", "min_serving_percent": 0}});
+        fixture.root.api().expect(200, "PUT /v1/gates/public", settings)?;
+        let hanging = TcpListener::bind((CANARY, 0))?;
+        for port in 1..=HANGING {
+            let metadata = json!({
+                "management.port": hanging.local_addr()?.port().to_string(),
+                "management.endpoints.web.base-path": format!("/{port}"),
+            });
+            let address = format!("{CANARY}:{port}");
+            register(
+                &bank,
+                json!({"service": "bank", "address": address, "ttl": "10m", "metadata": metadata}),
+            )?;
+        }
+
+        // A gate never holds the first instance of a service.
+        let pod = TcpListener::bind((WORKER, 0))?;
+        for address in [format!("{WORKER}:1"), pod.local_addr()?.to_string()] {
+            register(&shop, json!({"service": "order", "address": address, "ttl": "10m"}))?;
+        }
+        pod.set_nonblocking(true)?;
+        eventually(TIMEOUT, || pod.accept().map(drop).context("the pod was not probed"))
     });
 }

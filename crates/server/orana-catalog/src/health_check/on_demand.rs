@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use orana_member::panic_policy::Mutex;
-use orana_state::Address;
+use orana_state::{AccountId, Address};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -17,8 +17,8 @@ use crate::Catalog;
 /// Spring's health endpoint asks each dependency of the application in turn.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RUNNING: usize = 512;
-/// So that hanging instances in one namespace leave slots for the others.
-const MAX_RUNNING_PER_NAMESPACE: usize = 128;
+/// So that the hanging instances of one owner leave slots for the others.
+const MAX_RUNNING_PER_OWNER: usize = 128;
 
 /// A `GET` request to the host of a registered instance. It follows no redirect and reads no body.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,39 +46,55 @@ pub enum ProbeOutcome {
     NotAllowed,
 }
 
+/// Whose share of the concurrent probes a probe uses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum ProbeOwner {
+    /// The account that caused the probe, in whichever namespace.
+    Account(AccountId),
+    /// All anonymous clients in this namespace.
+    Anonymous(Arc<str>),
+}
+
 /// Limits the probes that run at the same time.
 pub(crate) struct ProbeSlots {
     all: Semaphore,
-    by_namespace: Mutex<HashMap<String, Weak<Semaphore>>>,
+    by_owner: Mutex<HashMap<ProbeOwner, Weak<Semaphore>>>,
 }
 
 impl Default for ProbeSlots {
     fn default() -> ProbeSlots {
         ProbeSlots {
             all: Semaphore::new(MAX_RUNNING),
-            by_namespace: Mutex::default(),
+            by_owner: Mutex::default(),
         }
     }
 }
 
+impl ProbeOwner {
+    /// The account if there is one, and otherwise the namespace of the instance.
+    pub fn new(account: Option<AccountId>, namespace: &str) -> ProbeOwner {
+        account.map_or_else(|| ProbeOwner::Anonymous(namespace.into()), ProbeOwner::Account)
+    }
+}
+
 impl ProbeSlots {
-    fn of_namespace(&self, namespace: &str) -> Arc<Semaphore> {
-        let mut by_namespace = self.by_namespace.lock();
-        if let Some(slots) = by_namespace.get(namespace).and_then(Weak::upgrade) {
+    fn of_owner(&self, owner: ProbeOwner) -> Arc<Semaphore> {
+        let mut by_owner = self.by_owner.lock();
+        if let Some(slots) = by_owner.get(&owner).and_then(Weak::upgrade) {
             return slots;
         }
-        by_namespace.retain(|_, slots| slots.strong_count() > 0);
-        let slots = Arc::new(Semaphore::new(MAX_RUNNING_PER_NAMESPACE));
-        by_namespace.insert(namespace.to_owned(), Arc::downgrade(&slots));
+        by_owner.retain(|_, slots| slots.strong_count() > 0);
+        let slots = Arc::new(Semaphore::new(MAX_RUNNING_PER_OWNER));
+        by_owner.insert(owner, Arc::downgrade(&slots));
         slots
     }
 }
 
 impl Catalog {
-    /// Runs one probe, which takes at most four seconds once `namespace` has a free slot. The caller bounds the number
+    /// Runs one probe, which takes at most four seconds once `owner` has a free slot. The caller bounds the number
     /// of probes that wait.
-    pub async fn probe(&self, namespace: &str, target: &HttpProbe) -> ProbeOutcome {
-        let own_slots = self.probe_slots.of_namespace(namespace);
+    pub async fn probe(&self, owner: ProbeOwner, target: &HttpProbe) -> ProbeOutcome {
+        let own_slots = self.probe_slots.of_owner(owner);
         // The semaphores are never closed.
         let _slots = (own_slots.acquire().await, self.probe_slots.all.acquire().await);
         let reach = AllowedTargets::Networks(self.config.health_check_networks.clone());

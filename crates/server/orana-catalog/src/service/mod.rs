@@ -58,6 +58,8 @@ pub struct Service {
     pub mapped_providers: Vec<MappedProvider>,
     /// Of an interface: the applications that Dubbo 3 maps it to.
     pub mapped_applications: Vec<String>,
+    /// The part of `mapped_applications` that the caller may not read. No other field depends on their instances.
+    pub hidden_applications: Vec<String>,
     /// Of an interface: the processes that have registered as its consumers.
     pub registered_consumers: Arc<[Instance]>,
     /// The same consumers, by the selector that they have registered.
@@ -85,8 +87,6 @@ pub struct Service {
 pub struct MappedProvider {
     instances: Arc<[Instance]>,
     position: usize,
-    /// That of the application.
-    directory: ServiceDirectory,
     /// Whether its metadata document names the service, or its application has registered the service.
     pub is_confirmed: bool,
 }
@@ -179,11 +179,10 @@ impl Service {
         self.is_granted(|namespace, path| caller.sees(namespace, path))
     }
 
-    /// Whether the caller may read all applications from which the mapping takes providers. Whoever may write an interface
-    /// can map it to any application.
-    pub fn has_only_visible_providers(&self, caller: &Caller) -> bool {
-        let mut directories = self.mapped_providers.iter().map(|mapped| &mapped.directory);
-        caller.sees_everything() || directories.all(|directory| caller.sees(&directory.namespace, &directory.path))
+    /// Whether every provider that the interface could have is hidden from the caller.
+    pub fn has_only_hidden_applications(&self) -> bool {
+        let hidden = self.hidden_applications.len();
+        hidden > 0 && hidden == self.mapped_applications.len() && self.instances.is_empty()
     }
 
     /// Like [`Service::is_visible`], for a change.
@@ -196,6 +195,7 @@ impl Service {
         let permits_application = |name: &Arc<str>| permits(&directory.namespace, &application_directory(name).path);
         permits(&directory.namespace, &directory.path)
             || (*self.id.group == *DEFAULT_GROUP
+                && self.hidden_applications.is_empty()
                 && !self.provided_by.is_empty()
                 && self.provided_by.iter().all(permits_application))
     }

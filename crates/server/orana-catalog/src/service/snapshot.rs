@@ -13,7 +13,7 @@ use orana_state::{Address, ServiceDirectory, State};
 use super::consumers::{any_interface_directory, is_redundant};
 use super::sources::{ListingsByDirectory, ServiceSources, mapped_directories};
 use super::table::ServiceTable;
-use super::{Service, ServiceId, interface_of, sibling};
+use super::{Service, ServiceId, application_directory, interface_of, sibling};
 use crate::{
     Access, CanaryChange, Catalog, CatalogError, Config, ConfigId, HistoryEntry, Instance, Listing, check_permissions,
 };
@@ -21,7 +21,7 @@ use crate::{
 /// What the decisions of operators depend on. It keeps a copy of the state, so drop it after the request.
 ///
 /// A handler gets it from [`Catalog::view`], and then finds only the services and configs that its caller may read, so it
-/// has no filter to forget. A decision that depends on the data of others has to ask for [`Snapshot::unrestricted`].
+/// has no filter to forget. A decision that depends on the data of others has to ask for [`Catalog::unrestricted_view`].
 #[derive(Clone)]
 pub struct Snapshot {
     /// The services contain all changes up to this command.
@@ -42,6 +42,8 @@ pub(crate) struct ServiceCache {
     /// For the directory of an application: those of the interfaces that Dubbo 3 maps to it.
     mapped_interfaces: HashMap<ServiceDirectory, BTreeSet<ServiceDirectory>, RandomState>,
     by_directory: HashMap<ServiceDirectory, Vec<Arc<Service>>, RandomState>,
+    /// For the directory of an interface: its services for the latest caller that could not read all mapped applications.
+    restricted: HashMap<ServiceDirectory, Vec<Arc<Service>>, RandomState>,
     /// The services with the interface `*`, including the redundant ones that `table` leaves out.
     any_interface: Vec<Arc<Service>>,
     table: Arc<ServiceTable>,
@@ -56,11 +58,21 @@ impl Catalog {
     /// # Errors
     /// If the server stops.
     pub async fn view(self: &Arc<Self>, caller: &Caller) -> Result<Snapshot, CatalogError> {
-        let is_unfiltered = caller.sees_everything() || simulation::has_bug(Bug::UnfilteredView);
-        Ok(Snapshot {
-            viewer: (!is_unfiltered).then(|| caller.clone()),
-            ..self.unrestricted_view().await?
+        if caller.sees_everything() || simulation::has_bug(Bug::UnfilteredView) {
+            return self.unrestricted_view().await;
+        }
+        let caller = caller.clone();
+        self.blocking(move |catalog| {
+            let mut cache = catalog.services.lock();
+            let snapshot = catalog.update_services(&mut cache);
+            let sees = |namespace: &str, path: &str| caller.sees(namespace, path);
+            Snapshot {
+                table: cache.table_without_hidden_applications(&snapshot.state, sees),
+                viewer: Some(caller),
+                ..snapshot
+            }
         })
+        .await
     }
 
     /// The data of all accounts, for the server's own tasks.
@@ -73,7 +85,10 @@ impl Catalog {
 
     /// As [`Catalog::unrestricted_view`]. Blocks.
     pub fn unrestricted_view_blocking(&self) -> Snapshot {
-        let mut cache = self.services.lock();
+        self.update_services(&mut self.services.lock())
+    }
+
+    fn update_services(&self, cache: &mut ServiceCache) -> Snapshot {
         let revision = self.revision();
         let changes = match self.index.take_changed() {
             Some(directories) => {
@@ -107,15 +122,6 @@ impl Snapshot {
         cache.apply(&state, cache.changes_to(listings));
         let revision = state.zxid().0;
         cache.snapshot(state, revision, 0)
-    }
-
-    /// The same moment with the data of all accounts. Nothing that is found in it may reach the caller.
-    #[must_use]
-    pub fn unrestricted(&self) -> Snapshot {
-        Snapshot {
-            viewer: None,
-            ..self.clone()
-        }
     }
 
     /// The state, which is not older than the services. It is not filtered: use it for the details of something that this
@@ -268,6 +274,47 @@ impl ServiceCache {
         }
     }
 
+    /// Whoever may write an interface can map it to any application. So the interfaces that a caller `sees` are built
+    /// again from only the applications that it sees, and then reveal nothing about the others.
+    fn table_without_hidden_applications(
+        &mut self,
+        state: &State,
+        sees: impl Fn(&str, &str) -> bool,
+    ) -> Arc<ServiceTable> {
+        let mut affected = BTreeSet::new();
+        for (application, interfaces) in &self.mapped_interfaces {
+            if !sees(&application.namespace, &application.path) {
+                affected.extend(interfaces.iter().filter(|one| sees(&one.namespace, &one.path)));
+            }
+        }
+        let mut removed = Vec::new();
+        let mut added = Vec::new();
+        for listing in affected
+            .into_iter()
+            .filter_map(|directory| self.listings.get(directory))
+        {
+            let directory = &listing.directory;
+            let mut hidden = listing.mapped_applications.clone();
+            hidden.retain(|name| !sees(&directory.namespace, &application_directory(name).path));
+            let restricted = self.restricted.entry(directory.clone()).or_default();
+            if restricted
+                .first()
+                .is_none_or(|service| service.hidden_applications != hidden)
+            {
+                *restricted = ServiceSources::find(directory, &self.listings)
+                    .without(&hidden)
+                    .build(state);
+            }
+            added.extend_from_slice(restricted);
+            removed.extend(self.by_directory.get(directory).into_iter().flatten().cloned());
+        }
+        let mut table = self.table.clone();
+        if !added.is_empty() {
+            Arc::make_mut(&mut table).replace(&removed, added);
+        }
+        table
+    }
+
     /// The changes after which the cache has exactly these listings.
     fn changes_to(&self, listings: Vec<Arc<Listing>>) -> Vec<ListingChange> {
         let mut changes: HashMap<ServiceDirectory, Option<Arc<Listing>>, RandomState> = HashMap::default();
@@ -335,6 +382,7 @@ impl ServiceCache {
         let mut removed = Vec::new();
         let mut added = Vec::new();
         for directory in directories {
+            self.restricted.remove(&directory);
             removed.extend(self.by_directory.remove(&directory).unwrap_or_default());
             let sources = ServiceSources::find(&directory, &self.listings);
             if sources.has_services() {

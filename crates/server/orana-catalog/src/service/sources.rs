@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use ahash::RandomState;
-use orana_access::Caller;
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, ServiceSelector};
 use orana_state::{ServiceDirectory, State};
@@ -40,6 +39,7 @@ pub(super) struct ServiceSources<'l> {
     /// The consumers with `interface=*`.
     any_interface_consumers: Option<&'l Listing>,
     applications: Vec<&'l Listing>,
+    hidden_applications: &'l [String],
 }
 
 /// What the applications that Dubbo 3 maps to an interface provide.
@@ -83,7 +83,17 @@ impl<'l> ServiceSources<'l> {
                 .flat_map(mapped_directories)
                 .filter_map(listing)
                 .collect(),
+            hidden_applications: &[],
         }
+    }
+
+    /// Leaves out these mapped applications, as if they had never registered.
+    pub(super) fn without(mut self, hidden_applications: &'l [String]) -> ServiceSources<'l> {
+        let paths = BTreeSet::from_iter(hidden_applications.iter().map(|name| application_directory(name).path));
+        self.applications
+            .retain(|listing| !paths.contains(&listing.directory.path));
+        self.hidden_applications = hidden_applications;
+        self
     }
 
     pub(super) fn has_services(&self) -> bool {
@@ -129,6 +139,7 @@ impl<'l> ServiceSources<'l> {
                 revision: self.own.map_or(0, |own| own.revision),
                 mapped_providers,
                 mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
+                hidden_applications: self.hidden_applications.to_vec(),
                 ignored: ignored.cloned().collect(),
                 is_protected: self
                     .own
@@ -255,7 +266,6 @@ impl<'l> ServiceSources<'l> {
                     mapped.push(MappedProvider {
                         instances: instances.clone(),
                         position: provider.position,
-                        directory: listing.directory.clone(),
                         is_confirmed: provider.services.is_some() || registering.contains(instance.application()),
                     });
                 }
@@ -266,17 +276,6 @@ impl<'l> ServiceSources<'l> {
 }
 
 impl Service {
-    /// A copy without the mapped providers whose applications the caller may not read.
-    #[must_use]
-    pub fn with_visible_providers(&self, caller: &Caller) -> Service {
-        let mut service = self.clone();
-        service.serial = NEXT_SERIAL.fetch_add(1, Ordering::Relaxed);
-        let is_visible = |mapped: &MappedProvider| caller.sees(&mapped.directory.namespace, &mapped.directory.path);
-        service.mapped_providers.retain(is_visible);
-        service.count_providers();
-        service
-    }
-
     fn count_providers(&mut self) {
         self.provided_by = applications_of(self.providers());
         self.serving = self.providers().filter(|provider| provider.is_serving()).count();

@@ -9,6 +9,7 @@ message-near-extension = <code>{ $requested }</code> does not exist, but <code>{
 message-near-name = <code>{ $requested }</code> is requested, but the name is <code>{ $actual }</code>. Check the spelling, package or profile.
 message-near-register-mode = <code>{ $actual }</code> registers only as an application, where a Dubbo 2 consumer does not look for <code>{ $name }</code>. Set <code>register-mode=all</code> on the provider.
 message-near-no-mapping = No mapping leads to the Dubbo 3 application <code>{ $actual }</code>. If it provides <code>{ $name }</code>, give it a metadata center or set <code>provided-by</code> on the consumer.
+message-caution-hidden-application = Any providers in the mapped application <code>{ $application }</code> are left out, because it is outside your scopes.
 message-caution-only-tagged = Every instance has a tag, such as <code>{ $tag }</code>, so Dubbo calls without a matching tag find no provider.
 message-caution-only-triple = Every instance offers only the Triple protocol, which <code>{ $application }</code> cannot call with Dubbo { $release }.
 message-caution-vip-address = Every instance has another Eureka VIP address, such as <code>{ $vip }</code>, and Spring Cloud looks up that name. Check <code>eureka.instance.virtual-host-name</code>.

@@ -9,6 +9,7 @@ message-near-extension = <code>{ $requested }</code> 不存在，但存在 <code
 message-near-name = 客户端请求的是 <code>{ $requested }</code>，但实际名称是 <code>{ $actual }</code>。请检查拼写、包名或 profile。
 message-near-register-mode = <code>{ $actual }</code> 只做了应用级注册，Dubbo 2 消费者无法由此发现 <code>{ $name }</code>。请在提供者上设置 <code>register-mode=all</code>。
 message-near-no-mapping = 没有指向 Dubbo 3 应用 <code>{ $actual }</code> 的映射。如果它提供 <code>{ $name }</code>，请为它配置元数据中心，或在消费者上设置 <code>provided-by</code>。
+message-caution-hidden-application = 映射到的应用 <code>{ $application }</code> 不在你的权限范围内，因此未计入它可能有的提供者。
 message-caution-only-tagged = 每个实例都带有标签（如 <code>{ $tag }</code>），不带匹配标签的 Dubbo 调用找不到提供者。
 message-caution-only-triple = 每个实例都只提供 Triple 协议，<code>{ $application }</code> 无法用 Dubbo { $release } 调用。
 message-caution-vip-address = 每个实例的 Eureka VIP 地址都是另一个名称（如 <code>{ $vip }</code>），而 Spring Cloud 按该名称查找。请检查 <code>eureka.instance.virtual-host-name</code>。

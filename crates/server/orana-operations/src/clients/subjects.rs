@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget, application_directory};
+use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -138,14 +138,6 @@ fn lists_instances(path: &str) -> bool {
     tree::category_of_directory(path) == Some(Category::Providers) || tree::is_application_directory(path)
 }
 
-/// Whether the providers of a service may be counted. Only the mapping decides, so that the answer does not reveal whether
-/// a hidden application has instances.
-fn maps_only_visible_applications(service: &Service, sees: impl Fn(&str, &str) -> bool) -> bool {
-    let namespace = &service.id.directory().namespace;
-    let mut names = service.mapped_applications.iter();
-    names.all(|name| sees(namespace, &application_directory(name).path))
-}
-
 impl ResolvedSubject {
     fn new(row: ClientUse, revision: i64) -> ResolvedSubject {
         ResolvedSubject {
@@ -203,9 +195,7 @@ impl<'s> SubjectResolver<'s> {
         let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
         // A watch of an interface's directory covers all its versions, so it does not tell which one the client wants.
         let is_exact = name.is_some() || tree::category_of_directory(&directory.path).is_none();
-        let is_countable = |service: &Service| {
-            maps_only_visible_applications(service, |namespace, path| self.caller.sees(namespace, path))
-        };
+        let is_countable = |service: &Service| service.hidden_applications.is_empty();
         // A mapping without metadata, or to a hidden application, can stand for any version.
         let has_unconfirmed = self
             .snapshot
@@ -308,27 +298,5 @@ impl<'s> SubjectResolver<'s> {
             };
             ResolvedSubject::new(row, 0)
         }))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::fixture::{FixtureNode, snapshot_of_nodes};
-
-    #[test]
-    fn a_hidden_application_is_not_counted_even_if_it_has_no_instances() {
-        let mapping = FixtureNode {
-            path: "/dubbo/mapping/a.Spy".to_owned(),
-            data: Some(b"bank".to_vec()),
-        };
-        let snapshot = snapshot_of_nodes([FixtureNode::of_url("dubbo://h:1/a.Spy"), mapping]);
-        let service = snapshot.named("a.Spy").next().unwrap();
-        for (hidden, expected) in [("/services/bank", false), ("/services/other", true)] {
-            assert_eq!(
-                maps_only_visible_applications(service, |_, path| path != hidden),
-                expected
-            );
-        }
     }
 }

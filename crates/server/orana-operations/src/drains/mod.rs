@@ -41,6 +41,7 @@ use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
 use forecast::DrainForecast;
+pub(crate) use forecast::proven_providers;
 use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
@@ -357,11 +358,18 @@ impl Operations {
             let rules = book.texts(&service.id.namespace);
             let now = wall_time();
             let drained = forecast.with_copies(service);
-            let Some((before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
+            let Some((mut before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
                 continue;
             };
             for (routed, provider) in after.providers.iter_mut().zip(drained.providers()) {
                 routed.is_listed &= !forecast.covers(service, provider);
+            }
+            for (routed, service) in [(&mut before, &***service), (&mut after, drained)] {
+                // As in the forecast, a mapping alone proves no provider. Anyone can also map an interface to another team.
+                let mapped = routed.providers.iter_mut().skip(service.instances.len());
+                for (routed, provider) in mapped.zip(&service.mapped_providers) {
+                    routed.is_listed &= provider.is_confirmed;
+                }
             }
             if dry_run::strands_consumers(&before, &after, &rules, deadline).await? {
                 stranded.push(service.id.to_string());

@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use orana_catalog::{HttpProbe, Instance, ProbeOutcome, Service, Snapshot};
-use orana_core::{NamespaceId, Timestamp};
+use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, Snapshot};
+use orana_core::Timestamp;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::gate::{GatePolicy, Hold, HoldReason};
@@ -25,7 +25,7 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Spring Boot's health group, below its health endpoint.
 const READINESS_GROUP: &str = "/readiness";
 /// Further instances wait for a later round, and are released after their maximum wait in any case.
-const MAX_PROBES_PER_NAMESPACE: usize = 1_000;
+const MAX_PROBES_PER_OWNER: usize = 1_000;
 const MAX_WRITES_PER_ROUND: usize = 1_000;
 
 /// An instance on hold in a snapshot.
@@ -51,7 +51,7 @@ enum Verdict {
 }
 
 /// All interfaces of a Dubbo process share one probe.
-type ProbeKey = (NamespaceId, HttpProbe);
+type ProbeKey = (ProbeOwner, HttpProbe);
 
 /// The work of one round.
 #[derive(Default)]
@@ -142,7 +142,7 @@ fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
         match policy.and_then(|policy| readiness_probe(instance, &policy)) {
             Some(probe) => round
                 .probes
-                .entry((service.id.namespace.clone(), probe))
+                .entry((ProbeOwner::new(stored.account, &service.id.namespace), probe))
                 .or_default()
                 .push(stored),
             None if hold.reason == HoldReason::Delay => {}
@@ -159,7 +159,7 @@ impl Operations {
     /// Runs until it is dropped.
     pub(crate) async fn open_gates(self: &Arc<Self>) {
         let mut probes = FuturesUnordered::new();
-        let mut running: BTreeMap<NamespaceId, BTreeSet<HttpProbe>> = BTreeMap::new();
+        let mut running: BTreeMap<ProbeOwner, BTreeSet<HttpProbe>> = BTreeMap::new();
         let mut timer = tokio::time::interval(PROBE_INTERVAL);
         timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -168,15 +168,15 @@ impl Operations {
                     running.retain(|_, targets| !targets.is_empty());
                     let round = self.next_gate_round().await;
                     join_all(round.decided.iter().map(|(stored, verdict)| self.apply_verdict(stored, *verdict))).await;
-                    for ((namespace, target), holds) in round.probes {
-                        let of_namespace = running.entry(namespace.clone()).or_default();
-                        if of_namespace.len() < MAX_PROBES_PER_NAMESPACE && of_namespace.insert(target.clone()) {
-                            probes.push(self.probe_held((namespace, target), holds));
+                    for ((owner, target), holds) in round.probes {
+                        let of_owner = running.entry(owner.clone()).or_default();
+                        if of_owner.len() < MAX_PROBES_PER_OWNER && of_owner.insert(target.clone()) {
+                            probes.push(self.probe_held((owner, target), holds));
                         }
                     }
                 }
-                Some((namespace, target)) = probes.next() => {
-                    running.entry(namespace).or_default().remove(&target);
+                Some((owner, target)) = probes.next() => {
+                    running.entry(owner).or_default().remove(&target);
                 }
             }
         }
@@ -202,8 +202,8 @@ impl Operations {
     }
 
     async fn probe_held(&self, key: ProbeKey, holds: Vec<StoredHold>) -> ProbeKey {
-        let (namespace, target) = &key;
-        let outcome = self.catalog.probe(namespace, target).await;
+        let (owner, target) = &key;
+        let outcome = self.catalog.probe(owner.clone(), target).await;
         let verdicts = holds
             .iter()
             .map(|stored| self.apply_verdict(stored, judge_probe(stored.hold.reason, outcome)));

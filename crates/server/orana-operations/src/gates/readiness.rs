@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_api::gates::{GetReadiness, Readiness};
-use orana_catalog::{Instance, Service, ServiceKind, Snapshot};
+use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, Snapshot};
 use orana_member::wall_time;
+use orana_state::AccountId;
 
 use super::opener::{is_not_ready, readiness_probe};
 use crate::inventory::{may_read_details, parse_address};
@@ -19,7 +20,12 @@ const MAX_REASONS: usize = 10;
 impl Operations {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    async fn failing_probes(&self, snapshot: &Snapshot, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
+    async fn failing_probes(
+        &self,
+        caller: &Caller,
+        snapshot: &Snapshot,
+        found: &[(&Arc<Service>, &Instance)],
+    ) -> Vec<String> {
         let mut probes = BTreeMap::new();
         for (service, instance) in found {
             let is_interface = service.kind == ServiceKind::Interface;
@@ -32,10 +38,11 @@ impl Operations {
                 probes.insert(probe, &service.id);
             }
         }
+        let account = caller.account_name().as_deref().map(AccountId::new);
         let outcomes = Vec::from_iter(
             probes
                 .iter()
-                .map(|(probe, id)| self.catalog.probe(&id.namespace, probe)),
+                .map(|(probe, id)| self.catalog.probe(ProbeOwner::new(account, &id.namespace), probe)),
         );
         let outcomes = join_all(outcomes).await;
         let failing = probes
@@ -73,7 +80,7 @@ impl Operations {
             unresponsive_members: Vec::new(),
         };
         if readiness.not_serving.is_empty() {
-            readiness.not_serving = self.failing_probes(&snapshot, &found).await;
+            readiness.not_serving = self.failing_probes(caller, &snapshot, &found).await;
         }
         if found.is_empty() || !readiness.not_serving.is_empty() {
             return Ok(readiness);

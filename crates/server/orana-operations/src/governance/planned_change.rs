@@ -21,7 +21,7 @@ use super::key_changes::{KeyChanges, compare_keys};
 use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::Timer;
-use crate::inventory::services_in;
+use crate::inventory::{hidden_application_caution, services_in};
 use crate::masking::{check_masks, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -313,6 +313,7 @@ impl Operations {
             if !rules.iter().any(|rule| governs(&rule.id, &service)) {
                 continue;
             }
+            change.warnings.extend(hidden_application_caution(&service));
             if comparison.is_over() {
                 comparison.skip(service.registered_consumers.len());
                 continue;

@@ -311,7 +311,7 @@ impl Operations {
         let snapshot = self.catalog.view(caller).await?;
         let book = self.rule_index(&snapshot).await?;
         let services = self.services_around(&snapshot, name, namespace).await;
-        let mut standings = self.visible_health(caller, &book, services).await?;
+        let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
             return Err(OperationError::not_found(message!(

@@ -8,10 +8,20 @@ use orana_catalog::{Instance, Service};
 use orana_state::ClientProtocol;
 use orana_wire::eureka::decode_instance;
 
+/// Says that a result may lack providers, because the caller may not read an application.
+pub(crate) fn hidden_application_caution(service: &Service) -> Option<Message> {
+    let application = service.hidden_applications.first()?;
+    Some(message!(
+        CautionHiddenApplication,
+        "any providers in the mapped application `{application}` are left out, because it is outside your scopes",
+        application = application
+    ))
+}
+
 /// The hints that hold for all serving instances of a service.
 pub(super) fn cautions(service: &Service) -> Vec<Message> {
     let serving = Vec::from_iter(service.providers().filter(|provider| provider.is_serving()));
-    let mut cautions = Vec::new();
+    let mut cautions = Vec::from_iter(hidden_application_caution(service));
     if let Some(tag) = first_if_all(&serving, tag_of) {
         cautions.push(message!(
             CautionOnlyTagged,

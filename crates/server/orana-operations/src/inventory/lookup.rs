@@ -130,7 +130,13 @@ pub(crate) fn services_in(snapshot: &Snapshot, namespace: Option<&str>) -> Vec<A
 
 /// Whether neither a ZooKeeper ACL nor the scopes of a mapped application hide the instances from the caller.
 pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
-    (!service.is_protected || caller.overrides_acls()) && service.has_only_visible_providers(caller)
+    (!service.is_protected || caller.overrides_acls()) && !is_opaque(service, caller)
+}
+
+/// Details would wrongly tell a mere consumer that there is no provider. The team that owns the interface still needs them,
+/// because Dubbo never removes the mapping to a previous owner.
+fn is_opaque(service: &Service, caller: &Caller) -> bool {
+    service.has_only_hidden_applications() && !service.is_writable(caller)
 }
 
 /// Whether the words occur in the id of a service or in the names of its applications.
@@ -210,9 +216,9 @@ pub(crate) fn find_service(
     if wanted.is_change && !service.is_writable(caller) {
         return Err(caller.reject_change(id).into());
     }
-    if !service.has_only_visible_providers(caller) {
+    if is_opaque(&service, caller) {
         let reason = format!(
-            "`{id}` is provided by an application outside the scopes of `{}`; add `read:APPLICATION` to them",
+            "`{id}` is mapped to an application outside the scopes of `{}`; add `read:APPLICATION` to them",
             caller.name()
         );
         return Err(caller.reject("access", id, AccessDenied::Forbidden(reason)).into());

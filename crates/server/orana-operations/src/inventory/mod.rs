@@ -29,6 +29,7 @@ mod trends;
 mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
+pub(crate) use cautions::hidden_application_caution;
 pub(crate) use health_cache::HealthCache;
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, services_in};
 pub(crate) use namespaces::check_label;

@@ -193,7 +193,7 @@ impl Operations {
             ..recent_losses(now)
         };
         let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
-            self.visible_health(caller, &book, services_in(&snapshot, namespace.as_deref())),
+            self.shared_health(&book, services_in(&snapshot, namespace.as_deref())),
             self.search_events(caller, departures),
             self.search_events(caller, losses),
             Box::pin(self.search_events(caller, expiries)),

@@ -167,7 +167,7 @@ impl Operations {
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
         let book = self.rule_index(&snapshot).await?;
-        let mut first = self.visible_health(caller, &book, first).await?;
+        let mut first = self.shared_health(&book, first).await?;
         self.mark_crashed(caller, snapshot.state(), &mut first).await;
         for service_health in first {
             let id = &service_health.service.id;

@@ -5,7 +5,6 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_access::Caller;
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Snapshot, Subscriber};
@@ -44,7 +43,14 @@ pub(super) struct ServiceHealth {
 
 /// The verdicts of the services with rules. One holds until its service, its consumers or a rule changes.
 #[derive(Default)]
-pub(crate) struct EvaluationCache(Mutex<HashMap<ServiceId, CachedEvaluation>>);
+pub(crate) struct EvaluationCache(Mutex<HashMap<EvaluationKey, CachedEvaluation>>);
+
+/// An outdated verdict can be reused, but never by a caller that sees other providers.
+#[derive(PartialEq, Eq, Hash)]
+struct EvaluationKey {
+    service: ServiceId,
+    hidden_applications: Vec<String>,
+}
 
 struct CachedEvaluation {
     serial: u64,
@@ -68,11 +74,15 @@ struct ServiceCounts {
     has_only_zero_weights: bool,
     has_blocked_consumers: bool,
     has_untried_rules: bool,
+    /// Whether the caller could not see any provider that there may be.
+    has_only_hidden_applications: bool,
 }
 
 impl ServiceCounts {
     fn state(self) -> ServiceState {
-        if self.providers == 0 && self.consumers == 0 {
+        if self.has_only_hidden_applications {
+            ServiceState::Unknown
+        } else if self.providers == 0 && self.consumers == 0 {
             ServiceState::Unused
         } else if self.has_only_zero_weights && !self.has_blocked_consumers {
             ServiceState::Degraded
@@ -127,6 +137,7 @@ impl ServiceHealth {
             has_only_zero_weights: serving == 0 && service.providers().any(is_last_resort),
             has_blocked_consumers: !evaluation.blocked.is_empty(),
             has_untried_rules: evaluation.is_pending,
+            has_only_hidden_applications: service.has_only_hidden_applications(),
         };
         ServiceHealth {
             consumers: counts.consumers,
@@ -225,7 +236,11 @@ impl EvaluationCache {
                 && cached.rules == rules
                 && cached.unresponsive_consumers == unresponsive_consumers
         };
-        match self.0.lock().get(&service.id) {
+        let key = EvaluationKey {
+            service: service.id.clone(),
+            hidden_applications: service.hidden_applications.clone(),
+        };
+        match self.0.lock().get(&key) {
             Some(cached) if is_late || is_current(cached) => {
                 return Ok(cached.evaluation.clone());
             }
@@ -252,7 +267,7 @@ impl EvaluationCache {
             cache.clear();
         }
         cache.insert(
-            service.id.clone(),
+            key,
             CachedEvaluation {
                 serial: service.serial,
                 rules,
@@ -307,33 +322,6 @@ impl Operations {
             Ok(computed)
         })
         .await
-    }
-
-    /// [`Operations::shared_health`] for a list. Whoever may write an interface can map it to any application, so providers
-    /// outside the caller's scopes are left out, and the state of their service is unknown.
-    pub(super) async fn visible_health(
-        self: &Arc<Self>,
-        caller: &Caller,
-        book: &Arc<RuleIndex>,
-        services: Vec<Arc<Service>>,
-    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
-        let mut all = self.shared_health(book, services).await?;
-        for health in &mut all {
-            if !health.service.has_only_visible_providers(caller) {
-                let service = Arc::new(health.service.with_visible_providers(caller));
-                let ServiceHealth {
-                    subscribers,
-                    rule_keys,
-                    evaluation,
-                    ..
-                } = ServiceHealth::clone(health);
-                *health = Arc::new(ServiceHealth {
-                    state: ServiceState::Unknown,
-                    ..ServiceHealth::new(service, subscribers, rule_keys, evaluation)
-                });
-            }
-        }
-        Ok(all)
     }
 
     /// [`Operations::shared_health`] of one service.
@@ -428,6 +416,7 @@ mod tests {
                 has_only_zero_weights: false,
                 has_blocked_consumers,
                 has_untried_rules: false,
+                has_only_hidden_applications: false,
             };
             assert_eq!(counts.state(), expected, "{counts:?}");
             let untried = ServiceCounts {

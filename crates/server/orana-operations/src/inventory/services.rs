@@ -215,7 +215,7 @@ impl Operations {
         if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
-            let mut standings = self.visible_health(caller, &book, selected.rows).await?;
+            let mut standings = self.shared_health(&book, selected.rows).await?;
             self.mark_crashed(caller, snapshot.state(), &mut standings).await;
             let services = standings
                 .iter()
@@ -228,7 +228,7 @@ impl Operations {
                 totals: None,
             });
         }
-        let mut standings = self.visible_health(caller, &book, found).await?;
+        let mut standings = self.shared_health(&book, found).await?;
         self.mark_crashed(caller, snapshot.state(), &mut standings).await;
         let caller = caller.clone();
         self.blocking(move |_| {

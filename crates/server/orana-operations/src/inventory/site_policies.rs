@@ -45,11 +45,10 @@ fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Serv
 
 /// The applications that take the policy of an interface. `local` also holds for those that do not exist now, because
 /// another site could bring them back.
-#[expect(clippy::disallowed_methods, reason = "each result is checked before it is written")]
 fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
-    if policy == SitePolicy::Both {
-        // The request fails if one of them is outside the caller's scopes, instead of having half of its effect.
-        let present = mapped_applications(&snapshot.unrestricted(), interface);
+    // A hidden application counts as present, so that the request fails instead of having half of its effect.
+    if policy == SitePolicy::Both && interface.hidden_applications.is_empty() {
+        let present = mapped_applications(snapshot, interface);
         return present.iter().map(|application| application.id.clone()).collect();
     }
     let names = interface.mapped_applications.iter();
@@ -153,7 +152,10 @@ impl Operations {
         let action = format!("site policy {}", request.policy);
         let mut changed = vec![service.id.clone()];
         changed.extend(applications_for_policy(&snapshot, &service, policy));
-        changed.retain(|id| policy_of(snapshot.state(), id) != request.policy);
+        // Success must not reveal the policy of a hidden application.
+        let is_hidden =
+            |id: &ServiceId| *id != service.id && !caller.sees(&id.directory().namespace, &id.directory().path);
+        changed.retain(|id| is_hidden(id) || policy_of(snapshot.state(), id) != request.policy);
         drop(snapshot);
         let mut writes = Vec::new();
         for id in &changed {

@@ -207,7 +207,7 @@ impl Operations {
             .possible_callees(&snapshot, &service.provided_by, Some(&namespace))
             .await;
         callees.retain(|other| other.id != service.id);
-        let mut standings = self.visible_health(caller, &book, callees).await?;
+        let mut standings = self.shared_health(&book, callees).await?;
 
         let mut traffic = ServiceTraffic {
             revision: snapshot.revision,

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
-use orana_catalog::{HttpProbe, ProbeOutcome, Snapshot, StageAudience};
+use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, Snapshot, StageAudience};
 use orana_core::Timestamp;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
+use orana_state::AccountId;
 
 use super::decision::{Checks, RECONNECT_TIME};
 use super::listeners::{ListenerReport, Participant, StageableListeners};
@@ -197,7 +198,8 @@ impl Operations {
                 .get(&Participant::of(instance))
                 .into_iter()
                 .flat_map(|found| &found.probes);
-            join_all(targets.map(|target| self.catalog.probe(namespace, target)))
+            let owner = ProbeOwner::new(instance.account.as_deref().map(AccountId::new), namespace);
+            join_all(targets.map(|target| self.catalog.probe(owner.clone(), target)))
         });
         let (outcomes, of_canaries, of_baseline) = tokio::join!(
             join_all(probes),

@@ -46,6 +46,14 @@ fn may_write(state: &State, account: Option<&str>, namespace: &str, path: &str) 
     account.is_none_or(|name| Account::named(state, name).is_some_and(|account| account.may_write(namespace, path)))
 }
 
+/// An owner excludes the other readers from the checks. An account that is free to pick its application's name could name
+/// it after any config, so that only counts if the account could change the config anyway.
+fn may_own(state: &State, account: Option<&str>, application: &str, config: &ConfigId) -> bool {
+    let stored = account.and_then(|name| Account::named(state, name));
+    stored.is_some_and(|account| account.is_assigned(&config.namespace, application))
+        || may_write(state, account, &config.namespace, &config.path())
+}
+
 impl Participant {
     pub(super) fn of(instance: &WatchedInstance) -> Participant {
         Participant {
@@ -150,8 +158,8 @@ impl StageableListeners {
     }
 
     /// The path of the application that the config is named after; `None` for a shared config. A participant must have
-    /// registered or reported that name, and must be allowed to register it in the config's namespace. Of `pay` and
-    /// `pay-api`, the longer name owns `pay-api.yaml`.
+    /// registered or reported that name, be allowed to register it in the config's namespace, and pass [`may_own`].
+    /// Of `pay` and `pay-api`, the longer name owns `pay-api.yaml`.
     #[expect(clippy::disallowed_methods, reason = "the result is never shown")]
     pub(super) fn find_owner(&self, snapshot: &Snapshot, id: &ConfigId) -> Option<String> {
         let participants = self.participants();
@@ -161,7 +169,7 @@ impl StageableListeners {
                 .applications
                 .iter()
                 .filter(|name| is_config_of(&id.data_id, name));
-            claims.extend(names.map(|name| (name.len(), application_path("", name), &one.account)));
+            claims.extend(names.map(|name| (name.as_str(), application_path("", name), &one.account)));
         }
         for service in snapshot.services() {
             let directory = service.id.directory();
@@ -172,12 +180,16 @@ impl StageableListeners {
             {
                 let name = instance.application();
                 for one in Participant::running(&participants, snapshot, directory, instance) {
-                    claims.insert((name.len(), application_path(&directory.path, name), &one.account));
+                    claims.insert((&**name, application_path(&directory.path, name), &one.account));
                 }
             }
         }
-        claims.retain(|(_, path, account)| may_write(snapshot.state(), account.as_deref(), &id.namespace, path));
-        claims.pop_last().map(|(_, path, _)| path)
+        let state = snapshot.state();
+        claims.retain(|(name, path, account)| {
+            may_write(state, account.as_deref(), &id.namespace, path) && may_own(state, account.as_deref(), name, id)
+        });
+        let longest = claims.into_iter().max_by_key(|(name, ..)| name.len());
+        longest.map(|(_, path, _)| path)
     }
 }
 

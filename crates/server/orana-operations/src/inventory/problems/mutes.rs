@@ -17,6 +17,7 @@ use orana_state::audit::AuditNote;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
+use crate::drains::proven_providers;
 use crate::inventory::ServiceRef;
 use crate::operations::record_change;
 use crate::{OperationError, OperationResult, Operations, shorten};
@@ -225,7 +226,8 @@ impl Operations {
                     Ok(MuteEnd::ReturnOf(id)) => {
                         let services = ServiceRef::new(&id, &None, &None).find_all(&snapshot);
                         match services.iter().find(|service| service.id.to_string() == id) {
-                            Some(service) => service.provider_count() > 0,
+                            // Otherwise, a mapping to another team's application would reveal whether that runs.
+                            Some(service) => proven_providers(service).next().is_some(),
                             None => stored.changed_at + RETIREMENT_RETENTION <= now,
                         }
                     }
