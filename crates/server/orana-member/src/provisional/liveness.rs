@@ -101,8 +101,12 @@ impl Overlay {
         }
         let is_provisional =
             || self.base.lease(lease).is_none() || self.changes.contains_key(&Subject::renewed_by(&self.state, lease));
-        if renewed_at.is_some() && (!situation.others_may_lead || is_provisional()) {
+        if renewed_at.is_some() && is_provisional() {
             return Some(LeaseDecision::Expired);
+        }
+        if renewed_at.is_some() && !situation.others_may_lead {
+            // The client may have been at a leader that has only just failed, so it gets a full period to return.
+            return (situation.now - self.maybe_led_at >= period).then_some(LeaseDecision::Expired);
         }
         let is_late = situation.now - self.based_at >= period;
         (is_late && self.state.has_listed_providers(lease)).then_some(LeaseDecision::Suspect)

@@ -95,6 +95,7 @@ async fn follow_outage(member: &Arc<LocalMember>) {
             if merge::run(member, wall_time()).await {
                 break;
             }
+            member.change_overlay(|overlay, _| overlay.maybe_led_at = wall_time());
         } else if now >= next_review {
             if now >= next_rebase && block_in_place(|| member.rebase_overlay()) {
                 next_rebase = Instant::now() + REBASE_INTERVAL;
@@ -204,6 +205,9 @@ impl LocalMember {
             others_may_lead: self.cluster.can_others_lead(),
         };
         self.change_overlay(|overlay, _| {
+            if situation.others_may_lead {
+                overlay.maybe_led_at = situation.now;
+            }
             if overlay.state.suspects_may_live() != situation.others_may_lead {
                 overlay.state.set_suspects_may_live(situation.others_may_lead);
                 if overlay.state.suspects().next().is_some() {

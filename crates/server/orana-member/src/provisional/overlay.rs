@@ -68,6 +68,8 @@ pub(super) struct Overlay {
     pub(super) awake_at: Timestamp,
     /// The end of the last pause of this process.
     pub(super) resumed_at: Timestamp,
+    /// The last time that clients may have renewed at a leader, which does not report renewals to this overlay.
+    pub(super) maybe_led_at: Timestamp,
     /// The fork's zxid when its suspects were last evaluated.
     pub(super) evaluated: Option<Zxid>,
 }
@@ -168,6 +170,7 @@ impl Overlay {
             based_at: now,
             awake_at: now,
             resumed_at: now,
+            maybe_led_at: Timestamp::UNIX_EPOCH,
             evaluated: None,
         }
     }

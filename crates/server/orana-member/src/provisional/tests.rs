@@ -247,6 +247,17 @@ fn an_unresponsive_instance_expires_unless_it_may_have_moved() {
 }
 
 #[test]
+fn a_client_gets_a_full_period_to_return_from_a_leader_that_has_failed() {
+    let mut overlay = Quorum::with_instances(&[1]).isolate();
+    renew(&mut overlay, 1, CUT);
+    overlay.maybe_led_at = after_cut(PERIOD_MS);
+    review(&mut overlay, after_cut(2 * PERIOD_MS - 1), false);
+    assert_eq!(listed(&overlay.state), ["old:1"]);
+    review(&mut overlay, after_cut(2 * PERIOD_MS), false);
+    assert!(listed(&overlay.state).is_empty());
+}
+
+#[test]
 fn an_expired_registration_that_has_also_reached_the_log_counts_as_unresponsive() {
     let mut quorum = Quorum::default();
     let mut overlay = quorum.isolate();
