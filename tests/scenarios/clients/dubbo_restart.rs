@@ -9,7 +9,8 @@ use orana_tests::interop::dubbo::{
 };
 use orana_tests::{TestScenario, TreeClient, run_scenario, scenario::eventually, tier};
 
-const SESSION: Duration = Duration::from_secs(6);
+/// Must outlast the restart, which takes ZooKeeper several seconds on a busy host.
+const SESSION: Duration = Duration::from_secs(12);
 
 #[tier(interop, upstream)]
 fn a_server_restart_loses_no_call_and_no_registration() {
@@ -25,7 +26,7 @@ fn restart_under_load(scenario: &TestScenario) -> Result<()> {
     let application = |dubbo| match dubbo {
         DubboRelease::Java33 => DubboApplication::new(scenario, dubbo, address.as_str())
             .argument("mode=all")
-            .argument("session=6000"),
+            .argument("session=12000"),
         _ => DubboApplication::new(scenario, dubbo, address.as_str()).without_centers(SESSION),
     };
     let starting = all.map(|dubbo| application(dubbo).start_provider(&format!("provider-{dubbo}")));

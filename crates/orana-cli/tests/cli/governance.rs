@@ -151,16 +151,16 @@ fn a_call_reaches_only_providers_that_explain_names() {
 #[test]
 fn control_characters_of_registered_values_are_escaped() {
     let mut registrations = Registrations::start("governance-escape");
-    let forged = "evil\u{1b}[31m\n10.0.0.9:1  shop\u{9b}2J";
-    let provider = url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find")
+    let forged = "evil\u{1b}[31m\n127.9.0.9:1  shop\u{9b}2J";
+    let provider = url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find")
         .edit()
         .set("application", forged);
     registrations.register(&provider.build());
-    let consumer = url("consumer://10.0.0.2/com.a.Stock?category=consumers")
+    let consumer = url("consumer://127.9.0.2/com.a.Stock?category=consumers")
         .edit()
         .set("application", forged);
     registrations.register(&consumer.build());
-    let service = url("dubbo://10.0.0.1:20880/com.a.Other?methods=find")
+    let service = url("dubbo://127.9.0.1:20880/com.a.Other?methods=find")
         .edit()
         .set("group", forged);
     registrations.register(&service.build());
@@ -179,13 +179,13 @@ fn control_characters_of_registered_values_are_escaped() {
             let control = |character: char| character.is_control() && character != '\n';
             assert!(!printed.contains(control), "{command:?} {printed:?}");
             assert!(
-                !printed.lines().any(|line| line.starts_with("10.0.0.9:1")),
+                !printed.lines().any(|line| line.starts_with("127.9.0.9:1")),
                 "{command:?} {printed}"
             );
         }
     }
     let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock"]);
-    assert!(out.contains(r"evil\u{1b}[31m\n10.0.0.9:1  shop\u{9b}2J"), "{out}");
+    assert!(out.contains(r"evil\u{1b}[31m\n127.9.0.9:1  shop\u{9b}2J"), "{out}");
     let (_, out, _) = registrations.orana(&["instance", "list", "com.a.Stock", "-o", "json"]);
     assert_eq!(json(&out)[0]["application"], forged);
 }
@@ -194,11 +194,11 @@ fn control_characters_of_registered_values_are_escaped() {
 fn every_command_reports_a_wrong_password() {
     let mut registrations = Registrations::start("governance-password");
     // The services are protected, their common parent is not.
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find"));
     registrations.registered.clear();
     let host = registrations.url.replace("zookeeper://", "");
     let registry = url(&format!("zookeeper://alice:secret@{host}?file-cache=false"));
-    let provider = url("dubbo://10.0.0.1:20880/com.a.Secret?methods=find");
+    let provider = url("dubbo://127.9.0.1:20880/com.a.Secret?methods=find");
     let _registered = registrations.runtime.block_on(async {
         let registry = Registry::builder(&registry).build().expect("a registry");
         registry.register(&provider).await.expect("a registration")
@@ -225,10 +225,10 @@ fn every_command_reports_a_wrong_password() {
 #[test]
 fn services_of_another_user_are_reported_as_missing() {
     let mut registrations = Registrations::start("governance-missing");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find"));
     let secret = url(&format!("{}?file-cache=false", registrations.url));
     let secret = secret.edit().user("alice").password("secret").build();
-    let provider = url("dubbo://10.0.0.1:20880/com.a.Secret?methods=find");
+    let provider = url("dubbo://127.9.0.1:20880/com.a.Secret?methods=find");
     let _registered = registrations.runtime.block_on(async {
         let registry = Registry::builder(&secret).build().expect("a registry");
         registry.register(&provider).await.expect("a registration")
@@ -247,7 +247,7 @@ fn services_of_another_user_are_reported_as_missing() {
 #[test]
 fn a_disabled_last_provider_is_explained_for_new_and_for_running_consumers() {
     let mut registrations = Registrations::start("governance-disabled");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find"));
     registrations.publish("dubbo", "com.a.Stock::.configurators", DISABLE);
     let (code, out, error) = registrations.orana(&["explain", "com.a.Stock", "--method", "find"]);
     assert_eq!(code, 3, "{out} {error}");
@@ -273,10 +273,10 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
         url(&text).edit().set("timestamp", days_ago(days)).build()
     };
     for entry in [
-        entry("10.0.0.1:20880", true, 1),
-        entry("10.0.0.1:20880", false, 400),
-        entry("10.0.0.1:20880", false, 300),
-        entry("10.0.0.2:20880", true, 1),
+        entry("127.9.0.1:20880", true, 1),
+        entry("127.9.0.1:20880", false, 400),
+        entry("127.9.0.1:20880", false, 300),
+        entry("127.9.0.2:20880", true, 1),
     ] {
         registrations.register(&entry);
     }
@@ -306,7 +306,7 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
         .collect();
     assert_eq!(
         (code, addresses),
-        (0, vec![&"10.0.0.1:20880".into(), &"10.0.0.2:20880".into()]),
+        (0, vec![&"127.9.0.1:20880".into(), &"127.9.0.2:20880".into()]),
         "{out} {error}"
     );
 }
@@ -314,7 +314,7 @@ fn static_entries_beside_a_live_provider_have_one_row_with_their_age() {
 #[test]
 fn the_command_line_is_stronger_than_properties_of_the_config_center() {
     let mut registrations = Registrations::start("governance-properties");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find"));
     let properties = "dubbo.registry.address=zookeeper://127.0.0.1:1\n\
                       dubbo.registries.other.address=zookeeper://127.0.0.1:2\n\
                       dubbo.application.name=other\ndubbo.config-center.address=zookeeper://127.0.0.1:3\n\
@@ -332,7 +332,7 @@ fn the_command_line_is_stronger_than_properties_of_the_config_center() {
         "{out}"
     );
     assert!(
-        out.contains("10.0.0.1:20880"),
+        out.contains("127.9.0.1:20880"),
         "the registered provider is found: {out}"
     );
     assert!(out.contains("4321 ms"), "other properties apply: {out}");
@@ -360,7 +360,7 @@ fn an_unknown_method_is_an_error_with_the_known_methods() {
 #[test]
 fn an_unreachable_config_center_is_an_error_that_names_it() {
     let mut registrations = Registrations::start("governance-center");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?methods=find"));
     for command in [
         &["explain", "com.a.Stock", "--method", "find"][..],
         &["call", "com.a.Stock", "find"],
@@ -373,8 +373,8 @@ fn an_unreachable_config_center_is_an_error_that_names_it() {
 
 #[test]
 fn the_mock_of_a_disabled_item_applies_and_is_explained() {
-    let mut registrations = Registrations::start("governance-mock");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?methods=find"));
+    let registrations = Registrations::start("governance-mock");
+    let _provider = registrations.provide();
     let document = "configVersion: v3.0\nkey: com.a.Stock\nscope: service\nconfigs:\n\
                     - side: consumer\n  enabled: false\n  parameters: { mock: 'force:return 1' }\n";
     registrations.publish("dubbo", "com.a.Stock::.configurators", document);
@@ -404,7 +404,7 @@ fn the_reason_for_an_empty_explanation_is_printed_once() {
 #[test]
 fn every_command_says_why_a_provider_with_an_empty_group_is_not_called() {
     let mut registrations = Registrations::start("governance-empty-group");
-    registrations.register(&url("dubbo://10.0.0.1:20880/com.a.Stock?group=&methods=find"));
+    registrations.register(&url("dubbo://127.9.0.1:20880/com.a.Stock?group=&methods=find"));
     let commands: [(&[&str], i32); 3] = [
         (&["instance", "list", "com.a.Stock"], 0),
         (&["explain", "com.a.Stock", "--method", "find"], 3),
@@ -413,7 +413,7 @@ fn every_command_says_why_a_provider_with_an_empty_group_is_not_called() {
     for (arguments, expected) in commands {
         let (code, out, error) = registrations.orana(arguments);
         assert_eq!(code, expected, "{arguments:?}: {out} {error}");
-        let reason = "10.0.0.1:20880 is not called by consumers without a group";
+        let reason = "127.9.0.1:20880 is not called by consumers without a group";
         assert!(format!("{out}{error}").contains(reason), "{arguments:?}: {out} {error}");
     }
 }

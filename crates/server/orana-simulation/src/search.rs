@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 use crate::os::disk;
 use crate::replay::{KNOWN_BUG, VIOLATION};
 
-/// A world that takes longer is stuck in a loop or a deadlock.
-const MAX_REAL_TIME: Duration = Duration::from_secs(600);
+/// A world that takes longer is stuck in a loop or a deadlock. `cargo test` runs about ten unoptimized worlds at once,
+/// even on two cores.
+const MAX_REAL_TIME: Duration = Duration::from_mins(if cfg!(debug_assertions) { 30 } else { 10 });
 
 pub(crate) struct Report {
     status: ExitStatus,

@@ -52,7 +52,8 @@ func aPlainCreateAcceptsTheContainerFlag(stage *stage) {
 	top := root(s, "container-flag")
 	equal("created", top+"/a", s.make(top+"/a", zk.FlagContainer))
 	_, err := s.Multi(&zk.CreateRequest{Path: top + "/b", Acl: anyone, Flags: zk.FlagContainer})
-	must("in a multi", err)
+	// The client cannot read ZooKeeper's response to this request.
+	that("a multi succeeds only with Orana", (err == nil) == (stage.product == "orana"))
 	equal("a child", top+"/a/child", s.make(top+"/a/child", zk.FlagEphemeral))
 }
 

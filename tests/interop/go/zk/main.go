@@ -21,7 +21,7 @@ func main() {
 		createAsUser(os.Args[1], login)
 		return
 	}
-	newStage(os.Args[1]).play([]scenario{
+	newStage(os.Args[1], os.Args[2]).play([]scenario{
 		{"an_expired_session_is_told_and_replaced", anExpiredSessionIsToldAndReplaced},
 		{"nodes_are_made_read_changed_and_deleted", nodesAreMadeReadChangedAndDeleted},
 		{"refusals_have_their_names", refusalsHaveTheirNames},

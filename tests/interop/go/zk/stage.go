@@ -28,6 +28,7 @@ type scenario struct {
 
 type stage struct {
 	address  string
+	product  string
 	speaking sync.Mutex
 	asking   sync.Mutex
 	asked    int
@@ -40,8 +41,8 @@ type wire struct {
 	address string
 }
 
-func newStage(address string) *stage {
-	return &stage{address: address, input: bufio.NewScanner(os.Stdin)}
+func newStage(address, product string) *stage {
+	return &stage{address: address, product: product, input: bufio.NewScanner(os.Stdin)}
 }
 
 // play runs the scenarios of `together` concurrently, then those of `alone` one by one.

@@ -17,7 +17,7 @@ import org.apache.shardingsphere.elasticjob.simple.job.SimpleJob;
 public class JobWorker {
     private static final int SESSION_TIMEOUT_MS = 20_000;
 
-    public static void main(String[] arguments) throws ReflectiveOperationException {
+    public static void main(String[] arguments) throws ReflectiveOperationException, InterruptedException {
         // ElasticJob refuses the address of the loopback device as its own.
         var ownAddress = IpUtils.class.getDeclaredField("cachedIpAddress");
         ownAddress.setAccessible(true);
@@ -34,6 +34,10 @@ public class JobWorker {
         var settings = JobConfiguration.newBuilder("billing", Integer.parseInt(arguments[1])).cron("* * * * * ?");
         var scheduler = new ScheduleJobBootstrap(registry, job, settings.build());
         scheduler.schedule();
+        // ElasticJob overlooks a worker that registers while the leader is assigning shards. Once that is over, another
+        // write to the server's node makes the leader's watch request a new assignment.
+        Thread.sleep(3_000);
+        registry.persist("/billing/servers/127.0.0.1", "ENABLED");
         System.out.println("READY");
         for (var input = new Scanner(System.in); input.hasNextLine(); input.nextLine()) {
             var shards = ran.stream().filter(ran::remove).map(String::valueOf);
