@@ -8,7 +8,7 @@ use orana_state::setting::OverrideStatus;
 use orana_state::status::{Liveness, ServingStatus, SuspectReason, is_listed_as_callable};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
 
-use super::{DEFAULT_WEIGHT, Instance, Registration, health};
+use super::{DEFAULT_WEIGHT, Health, Instance, Registration, UnhealthyCause, health};
 use crate::ServiceKind;
 
 /// The metadata keys that Spring Cloud uses for an instance's zone and for a TLS port.
@@ -71,19 +71,40 @@ impl ListAudience {
             .any(|one| health(instance, one, Timestamp::MAX).is_listed())
     }
 
-    /// As in [`listed`], a registration of the reader's own protocol replaces all others, even if it is not serving.
+    /// As in [`listed`], a registration of the reader's own protocol replaces all others, even if it is not serving,
+    /// unless it [`is_superseded`].
     fn registrations(self, instance: &Instance) -> impl Iterator<Item = &Registration> {
         let candidates = instance.registrations.iter().filter(move |one| {
             let has_kind = self.kind == InstanceKind::DubboProvider || one.kind == self.kind;
             has_kind && !matches!(instance.status_of(one), ServingStatus::Unlisted(_))
         });
-        let has_own = candidates.clone().any(|one| self.owns(one));
+        let has_own = candidates
+            .clone()
+            .any(|one| self.owns(one) && !is_superseded(instance, one));
         candidates.filter(move |one| !has_own || self.owns(one))
     }
 
     fn owns(self, registration: &Registration) -> bool {
         self.reader.is_some_and(|reader| reader.owns(registration))
     }
+}
+
+/// Whether a persistent registration has failed its health check, while a local client keeps the same instance alive.
+/// That client ends the failover to other sites, so the check must not leave one protocol's consumers without the instance.
+fn is_superseded(instance: &Instance, registration: &Registration) -> bool {
+    let is_replacement = |other: &Registration| {
+        other.lease.is_some()
+            && other.kind == registration.kind
+            && other.protocol != Some(ClientProtocol::Site)
+            && !other.is_protected
+            && instance.status_of(other).is_serving()
+    };
+    registration.lease.is_none()
+        && instance.registrations.iter().any(is_replacement)
+        && matches!(
+            health(instance, registration, Timestamp::MAX),
+            Health::Unhealthy(UnhealthyCause::FailedCheck(_))
+        )
 }
 
 /// Spring Cloud calls an instance with the metadata `weight=0`, but Orana's SDK does not, unless its weight field is set.
@@ -137,7 +158,7 @@ pub fn listed<'i>(instances: impl Iterator<Item = &'i Instance> + Clone, reader:
             has_weight_metadata,
         };
         let own_before = own.len();
-        let of_reader = readable(instance).filter(|registration| reader.owns(registration));
+        let of_reader = readable(instance).filter(|one| reader.owns(one) && !is_superseded(instance, one));
         let max_entries = max_entries(instance);
         for registration in of_reader.clone() {
             if own.len() - own_before >= max_entries {
@@ -402,6 +423,30 @@ mod tests {
                 };
                 assert!(audience.is_served_by(&instance), "{liveness:?} {reader:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_failed_health_check_does_not_hide_a_live_registration_of_another_protocol() {
+        for (is_other_healthy, expected) in [(true, "e"), (false, "n")] {
+            let mut fixture = Fixture::default();
+            fixture.register(Nacos, "n", 1, |_| {});
+            fixture.register(Eureka, "e", 1, |record| record.healthy = is_other_healthy);
+            let mut instance = fixture.listing("/services/shop").instances_of(None)[0].clone();
+            for registration in &mut instance.registrations {
+                registration.lease = (registration.protocol == Some(Eureka)).then_some(orana_state::LeaseId(1));
+            }
+            let setting = std::sync::Arc::make_mut(instance.setting.get_or_insert_default());
+            setting.checked = Some(orana_state::setting::CheckOutcome {
+                is_healthy: false,
+                check: "TCP".into(),
+            });
+
+            let entry = listed([&instance].into_iter(), ListReader::Nacos)[0];
+            assert_eq!(
+                (&*entry.registration.id(), entry.is_healthy()),
+                (expected, is_other_healthy)
+            );
         }
     }
 
