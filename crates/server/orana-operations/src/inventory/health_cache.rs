@@ -1,6 +1,7 @@
 //! Shares the health of services among all viewers.
 //!
 //! An entry knows no caller: each request selects the services that its caller may see, and only then looks them up.
+//! A service without its hidden applications has its own serial, so it never matches the entry of the complete one.
 //! A write to a service or to its rules invalidates the entry at once. Subscribers come and go without a write, so
 //! an entry also expires (see `reuse.rs`). Drains never read this cache; they ask the members for each decision.
 
