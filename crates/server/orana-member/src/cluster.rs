@@ -181,7 +181,7 @@ impl PeerService for ClusterMember {
                 method::CHANGE => encode(&self.accept_change(decode(&body)?).await),
                 method::MEMBERS => encode(&self.list_members().await?),
                 method::LOAD => encode(&self.load()),
-                method::HAS_QUORUM => encode(&self.has_quorum()),
+                method::HAS_QUORUM => encode(&self.has_confirmed_quorum()),
                 method::QUERY => self.handle_query(body).await,
                 method::RESYNC => encode(&self.accept_resync().await),
                 _ => Err(CallError::UnknownMethod(method)),

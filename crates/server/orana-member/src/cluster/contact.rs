@@ -177,6 +177,12 @@ impl ClusterMember {
         contact.is_some_and(|contact| contact.is_stable(Instant::now()))
     }
 
+    /// Whether the last report has reached a leader with quorum. Unlike [`ClusterMember::has_quorum`], this is false
+    /// for a member that has just restarted and only remembers a leader.
+    pub(super) fn has_confirmed_quorum(&self) -> bool {
+        self.quorum_contact.lock().is_some() && self.has_quorum()
+    }
+
     /// Immediately reports the renewals made after `since`. Returns whether a leader with quorum received them.
     pub(crate) async fn report_renewals_since(&self, since: Instant) -> bool {
         match self.raft.leader() {
