@@ -129,6 +129,11 @@ fn check_api(api: &AdminClient) -> Result<()> {
     let changes = json!({"provisional": {"registrations": 1, "deregistrations": 1, "merging": false}});
     ensure_fields(&api.get("status")?, changes.clone())?;
     ensure_fields(&api.get("cluster")?, changes)?;
+    let cluster_id = &api.get("members")?["cluster"];
+    ensure!(
+        cluster_id.as_str().is_some_and(|id| id.ends_with(";no-quorum")),
+        "{cluster_id}"
+    );
     ensure_fields(
         &api.get("overview")?,
         json!({"problems": [{"kind": "no_quorum", "count": 1}]}),

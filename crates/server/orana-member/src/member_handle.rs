@@ -169,7 +169,9 @@ impl MemberHandle {
 
     /// The cluster ID by which the SDK learns that no data was lost. Without quorum, it ends in [`NO_QUORUM_SUFFIX`].
     pub fn cluster_id_for_clients(&self) -> String {
-        let suffix = if self.has_lost_quorum() { NO_QUORUM_SUFFIX } else { "" };
+        // A fork can begin before the member gives up waiting for an election.
+        let lacks_quorum = self.has_lost_quorum() || self.is_provisional();
+        let suffix = if lacks_quorum { NO_QUORUM_SUFFIX } else { "" };
         format!("{}{suffix}", self.cluster_id())
     }
 
