@@ -1,8 +1,12 @@
 //! Problems and client lists are derived from the data of all teams, and must show a caller only its own part.
 
+use std::thread;
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::ensure_fields;
 use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
@@ -129,6 +133,47 @@ fn mapping_an_interface_to_another_team_does_not_reveal_whether_it_runs() {
         }
         let traffic = cart.api().get("services/cart.Moved/traffic")?;
         ensure_fields(&traffic["cautions"], json!([{"code": "caution-hidden-application"}]))
+    });
+}
+
+#[tier(basic)]
+fn writes_to_an_interface_do_not_reveal_whether_its_foreign_application_runs() {
+    run_scenario("derived-writes", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let cart = fixture.add_user("cart", "operator", "service:cart*")?.api();
+        let mut root = fixture.root.zookeeper()?;
+        let provider_path = |interface: &str| {
+            format!("/dubbo/{interface}/providers/dubbo%3A%2F%2F127.0.9.1%3A80%2F{interface}%3Fapplication%3Dcart")
+        };
+        create_node(&mut root, &provider_path("cart.Moved"), "")?;
+        for interface in ["cart.Moved", "cart.Spy", "cart.Back"] {
+            create_node(&mut root, &format!("/dubbo/mapping/{interface}"), "bank,cart")?;
+            let consumer =
+                format!("consumer%3A%2F%2F127.0.9.1%2F{interface}%3Fapplication%3Dcart%26category%3Dconsumers");
+            create_node(&mut root, &format!("/dubbo/{interface}/consumers/{consumer}"), "")?;
+        }
+        for interface in ["cart.Spy", "cart.Back"] {
+            let request = format!("PUT /v1/services/{interface}/retirement");
+            eventually(TIMEOUT, || cart.expect(200, &request, json!({})))?;
+        }
+        let attempt_writes = || -> Result<()> {
+            cart.expect(409, "POST /v1/drains", json!({"address": "127.0.9.1:80"}))?;
+            cart.expect(403, "PUT /v1/services/cart.Moved/sites", json!({"policy": "both"}))?;
+            Ok(())
+        };
+        attempt_writes()?;
+
+        start_bank(&mut root)?;
+
+        attempt_writes()?;
+        // The end of one retirement shows that the leader has reviewed both since `bank` started.
+        eventually(TIMEOUT, || {
+            let path = provider_path("cart.Back");
+            create_node(&mut root, &path, "")?;
+            thread::sleep(Duration::from_millis(500));
+            ensure!(root.call(&requests::delete(&path))?.is_ok());
+            ensure_fields(&cart.get("overview")?["muted"], json!([{"subject": "cart.Spy::"}]))
+        })
     });
 }
 
