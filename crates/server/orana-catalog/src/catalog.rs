@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberError, MemberHandle, MemberQueryHandler};
-use orana_state::{Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
+use orana_state::{AccountId, Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
 use tokio::sync::{Semaphore, watch};
 
 use crate::deregistration::{self, WithdrawalHistory};
@@ -243,7 +243,8 @@ impl Catalog {
         let command = match author {
             Author::Client(caller) => caller.command(action),
             Author::Server => Command::of_server(action),
-            Author::ServerFor(account) => Command::of_server_for(account, action),
+            Author::ServerFor("") => Command::of_server(action),
+            Author::ServerFor(account) => Command::of_server_for(Some(AccountId::new(account)), action),
         };
         let outcome = self.member.propose_for_instance(command).await?;
         match outcome.result {

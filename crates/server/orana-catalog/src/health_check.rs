@@ -255,7 +255,12 @@ impl Catalog {
                 expected,
                 note: None,
             };
-            self.write_setting(Author::Server, write).await
+            // A result takes about as much memory as its instance, so the client that asked for the check pays for it.
+            let client = self
+                .member
+                .read(|state| authors::remote_author(state, &target.directory));
+            let author = client.as_deref().map_or(Author::Server, Author::ServerFor);
+            self.write_setting(author, write).await
         };
         match written.await {
             Ok(_) => {
@@ -264,6 +269,8 @@ impl Catalog {
             }
             // An operator has just changed the setting.
             Err(CatalogError::Rejected(RejectionReason::BadVersion)) => false,
+            // The member has logged this once, instead of for each instance.
+            Err(CatalogError::Unavailable(error)) if error.is_out_of_space() => false,
             Err(error) => {
                 tracing::warn!(%error, %address, "cannot write the result of a health check; trying again");
                 false

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_core::Timestamp;
-use orana_state::{Command, CommandOutcome, State, log_format};
+use orana_state::account_share::Demand;
+use orana_state::{Command, CommandOutcome, RejectionReason, State, log_format};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -15,7 +16,7 @@ use crate::error::{MemberError, SizeViolation, UnknownOutcome};
 use crate::health::StateCheck;
 use crate::leases::lost_connections::{LossContext, LostConnections};
 use crate::limits::disk_reserve::{DiskPriority, DiskReserve};
-use crate::limits::state_limit::{Demand, StateGuard};
+use crate::limits::state_limit::{StateGuard, counted_in_flight};
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::peer::MemberId;
 use crate::proposer::{MAX_COMMAND_BYTES, Proposer, encoded_bytes, lease_in_use, pause_guard};
@@ -149,7 +150,12 @@ impl LocalMember {
         let completion = Arc::new(OneshotCompletion(Mutex::new(Some(sender))));
         let bytes = 256 + command.data_len();
         self.submit(command, bytes, completion, 0);
-        outcome.await.unwrap_or(Err(MemberError::Stopping))
+        let outcome = outcome.await.unwrap_or(Err(MemberError::Stopping))?;
+        match outcome.result {
+            // Callers get the same error whether this member or the state has found that the share is used up.
+            Err(RejectionReason::ShareExceeded { added }) => Err(MemberError::AccountShareExceeded { added }),
+            _ => Ok(outcome),
+        }
     }
 
     pub(crate) fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
@@ -180,8 +186,7 @@ impl LocalMember {
         if !log_format::is_usable(needed, || self.replica.state.read_recursive().log_format()) {
             return Err(MemberError::OldLogFormat(needed));
         }
-        let used = self.replica.memory_bytes() + self.proposer.outstanding_bytes() as u64;
-        self.admit_size(command, used, None)
+        self.admit_size(command, self.replica.memory_bytes(), None)
     }
 
     /// Rejects a command that is too large by itself, or for a state of `used` bytes. That state is `fork`, or else the
@@ -198,20 +203,22 @@ impl LocalMember {
             return Err(MemberError::TooLarge(SizeViolation::Depth));
         }
         let bytes = bytes + command.overhead_bytes();
-        if self.state_guard.has_room(used + bytes as u64) {
+        let in_flight = if fork.is_some() {
+            0
+        } else {
+            self.proposer.outstanding_bytes() as u64
+        };
+        if self.state_guard.has_room(used + in_flight + bytes as u64) {
             return Ok(bytes);
         }
-        let stored_bytes = |path: &str| {
-            let state = self.replica.state.read_recursive();
-            state.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
-        };
+        let stored_bytes = |path: &str| self.replica.state.read_recursive().data_bytes(path);
         if let Some(growth) = command.growth(stored_bytes) {
             let charged = match fork {
                 Some(fork) => fork.charged_bytes(command),
                 None => self.replica.state.read_recursive().charged_bytes(command),
             };
             let demand = Demand {
-                used,
+                used: used + counted_in_flight(in_flight, growth.kind, charged.is_some()),
                 charged,
                 bytes: bytes as u64,
             };

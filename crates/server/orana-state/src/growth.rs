@@ -1,6 +1,6 @@
 //! How much memory the state takes, and what a command would add. A member asks before it proposes the command.
 //!
-//! The state itself knows no limits: it must apply each log as every other member does.
+//! The state itself enforces only each account's [share](crate::account_share), whose limit it learns from the log.
 
 use std::collections::BTreeMap;
 
@@ -245,6 +245,11 @@ impl State {
     pub fn memory_bytes(&self) -> u64 {
         self.memory_bytes_with_audit_log()
             .saturating_sub(self.audit_log_bytes(NODE_BYTES))
+    }
+
+    /// The size of a node's data, or 0 if there is no such node.
+    pub fn data_bytes(&self, path: &str) -> usize {
+        self.node(path).and_then(|node| node.data()).map_or(0, <[u8]>::len)
     }
 
     pub(crate) fn memory_bytes_with_audit_log(&self) -> u64 {

@@ -2,7 +2,7 @@
 //!
 //! Size alone does not tell a large team from a runaway client, so the ledger ignores everything below a threshold. Above
 //! it, each account is charged the net effect of its own commands, and is credited when its leases end. The ledger starts
-//! over as soon as the state is below the threshold again. It only measures: members decide what to reject.
+//! over as soon as the state is below the threshold again. A command that exceeds its account's share has no effect.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::account_share::{Demand, PRESSURE_PERCENT, is_within_share};
 use crate::command::{Command, CommandAction};
 use crate::growth::LEASE_BYTES;
 use crate::id::LeaseId;
@@ -35,10 +36,13 @@ pub(crate) struct GrowthLedger {
 }
 
 /// What the ledger has to remember while a command is executed.
+#[derive(Default)]
 pub(crate) struct PendingCharge {
     excess_before: u64,
     /// Looked up in advance, because the command may end the lease that names the account.
     payer: Option<AccountId>,
+    /// The command's lease, if no account has paid for it. Ending it must not earn the payer anything.
+    unpaid_lease: Option<LeaseId>,
 }
 
 impl From<AccountId> for u64 {
@@ -54,22 +58,26 @@ impl AccountId {
     }
 
     fn of_sender(command: &Command) -> Option<AccountId> {
+        if let Some(first) = command.identities.first()
+            && *first.scheme == *PAYER_SCHEME
+        {
+            return first.id.parse().ok().map(AccountId);
+        }
         let [user, ..] = describe_client(&command.identities);
-        let payer = command
-            .identities
-            .first()
-            .filter(|first| *first.scheme == *PAYER_SCHEME);
-        let account = payer.map_or(user, |payer| &payer.id);
-        (!account.is_empty()).then(|| AccountId::new(account))
+        (!user.is_empty()).then(|| AccountId::new(user))
     }
 }
 
 impl Command {
-    /// A command of the server whose growth is charged to the account that has asked for it earlier.
-    pub fn of_server_for(account: &str, action: CommandAction) -> Command {
+    /// A command of the server whose growth is charged to the account that has asked for it earlier. `None` stands
+    /// for an anonymous client.
+    pub fn of_server_for(account: Option<AccountId>, action: CommandAction) -> Command {
+        let Some(AccountId(account)) = account else {
+            return Command::of_server(action);
+        };
         let payer = ClientIdentity {
             scheme: PAYER_SCHEME.into(),
-            id: account.into(),
+            id: account.to_string().into(),
         };
         Command {
             identities: [payer].into(),
@@ -105,16 +113,6 @@ impl State {
         leases.into_iter().find_map(|lease| self.lease_account(lease))
     }
 
-    /// The account that causes the events of a command. Call this before the command, which may end its lease.
-    pub(crate) fn causing_account(&self, command: &Command) -> Option<AccountId> {
-        self.payer(command).or_else(|| match &command.action {
-            CommandAction::Hide { lease, .. } | CommandAction::ReportHeartbeatStatus { lease, .. } => {
-                self.lease(*lease)?.account
-            }
-            _ => None,
-        })
-    }
-
     fn balance(&self, account: AccountId) -> u64 {
         let balance = self.ledger.balances.get(&account).copied();
         // Nobody is credited when an administrator or the server deletes an account's data, so a balance can be stale.
@@ -129,9 +127,40 @@ impl State {
     /// Call this before a command is executed, and [`State::charge`] after it.
     pub(crate) fn prepare_charge(&self, command: &Command) -> PendingCharge {
         let excess_before = self.excess_bytes();
+        if excess_before == 0 {
+            return PendingCharge::default();
+        }
+        let is_unpaid = |id: &LeaseId| self.lease(*id).is_some_and(|lease| lease.account.is_none());
         PendingCharge {
             excess_before,
-            payer: (excess_before > 0).then(|| self.payer(command)).flatten(),
+            payer: self.payer(command),
+            unpaid_lease: self.affected_lease(command).filter(is_unpaid),
+        }
+    }
+
+    /// Rejects a command that would take its account beyond its share. Members check this too, but each of them can admit
+    /// commands for the whole share before it sees those of the others, as when several minorities merge at once.
+    pub(crate) fn check_share(&self, command: &Command, pending: &PendingCharge) -> Result<(), RejectionReason> {
+        let (Some(payer), Some(threshold)) = (pending.payer, self.ledger.threshold) else {
+            return Ok(());
+        };
+        // A client is already using its new lease, and a fork replays registrations that it has acknowledged.
+        if self.is_fork() || matches!(command.action, CommandAction::GrantWithId { .. }) {
+            return Ok(());
+        }
+        let Some(growth) = command.growth(|path| self.data_bytes(path)) else {
+            return Ok(());
+        };
+        let added = self.balance(payer);
+        let demand = Demand {
+            used: threshold + pending.excess_before,
+            charged: Some(added),
+            bytes: (command.data_len() + command.overhead_bytes()) as u64,
+        };
+        if is_within_share(threshold / PRESSURE_PERCENT * 100, growth.kind, demand) {
+            Ok(())
+        } else {
+            Err(RejectionReason::ShareExceeded { added })
         }
     }
 
@@ -149,7 +178,9 @@ impl State {
             }
             return;
         }
-        let added = (excess + adopted_bytes).cast_signed() - pending.excess_before.cast_signed();
+        let has_ended_unpaid_lease = pending.unpaid_lease.is_some_and(|id| self.lease(id).is_none());
+        let unpaid_bytes = adopted_bytes + if has_ended_unpaid_lease { LEASE_BYTES } else { 0 };
+        let added = (excess + unpaid_bytes).cast_signed() - pending.excess_before.cast_signed();
         if added != 0
             && let Some(payer) = pending.payer.or_else(|| self.payer(command))
         {
@@ -179,8 +210,9 @@ impl State {
         0
     }
 
-    /// The sender, or else the owner of the lease on whose behalf the server acts.
-    fn payer(&self, command: &Command) -> Option<AccountId> {
+    /// The sender, or else the owner of the lease on whose behalf the server acts. The command's events belong to this
+    /// account, too. Call this before the command, which may end its lease.
+    pub(crate) fn payer(&self, command: &Command) -> Option<AccountId> {
         AccountId::of_sender(command).or_else(|| self.lease(self.affected_lease(command)?)?.account)
     }
 
@@ -188,6 +220,8 @@ impl State {
         match &command.action {
             CommandAction::Revoke(lease)
             | CommandAction::Expire { lease, .. }
+            | CommandAction::Hide { lease, .. }
+            | CommandAction::ReportHeartbeatStatus { lease, .. }
             | CommandAction::Preserve { lease, .. } => Some(*lease),
             CommandAction::Deregister { key, .. } => self.registration(key)?.lease,
             _ => command.issuer,
@@ -211,7 +245,7 @@ mod tests {
     use crate::audit::USER_SCHEME;
     use crate::{AclEntry, NodeLifetime, WriteOp};
 
-    const ROOM: u64 = 10_000;
+    const ROOM: u64 = 100_000;
 
     fn by(account: &str, issuer: Option<LeaseId>, action: CommandAction) -> Command {
         let identity = ClientIdentity {
@@ -250,7 +284,7 @@ mod tests {
         apply(&mut state, Command::of_server(threshold));
         apply(
             &mut state,
-            by("ann", None, create("/a", 9_000, NodeLifetime::Persistent)),
+            by("ann", None, create("/a", 99_000, NodeLifetime::Persistent)),
         );
         apply(
             &mut state,
@@ -303,7 +337,8 @@ mod tests {
     fn sessions_that_come_and_go_neither_cost_nor_earn_anything() {
         let mut state = state_under_pressure();
         let before = state.ledger.balances.clone();
-        for _ in 0..3 {
+        // A ZooKeeper client logs in after it has its session, and may close it without a write.
+        for (writes, closes) in [(true, false), (true, true), (false, false), (false, true)] {
             let grant = CommandAction::Grant {
                 period_ms: 1_000,
                 secret: [0; 16],
@@ -311,23 +346,46 @@ mod tests {
             let CommandEffect::Granted(lease) = apply(&mut state, Command::of_server(grant)) else {
                 panic!("no lease");
             };
-            apply(
-                &mut state,
-                by("eve", Some(lease), create("/x", 100, NodeLifetime::Ephemeral)),
-            );
-            assert_ne!(state.ledger.balances, before);
-            apply(&mut state, Command::of_server(CommandAction::Expire { lease, term: 0 }));
+            if writes {
+                let write = create("/x", 100, NodeLifetime::Ephemeral);
+                apply(&mut state, by("eve", Some(lease), write));
+                assert_ne!(state.ledger.balances, before);
+            }
+            let end = if closes {
+                by("eve", Some(lease), CommandAction::Revoke(lease))
+            } else {
+                Command::of_server(CommandAction::Expire { lease, term: 0 })
+            };
+            apply(&mut state, end);
+            assert_eq!(state.ledger.balances, before, "writes: {writes}, closes: {closes}");
         }
-        assert_eq!(state.ledger.balances, before);
     }
 
     #[test]
     fn the_server_can_write_at_the_cost_of_an_account() {
         let mut state = state_under_pressure();
-        let command = Command::of_server_for("ann", create("/b", 1_000, NodeLifetime::Persistent));
+        let command = Command::of_server_for(
+            Some(AccountId::new("ann")),
+            create("/b", 1_000, NodeLifetime::Persistent),
+        );
         assert_eq!(describe_client(&command.identities), ["", "", ""]);
         apply(&mut state, command);
         assert!(charged(&state, "ann") > 1_000);
+    }
+
+    #[test]
+    fn an_account_stops_at_its_share_however_many_of_its_commands_were_admitted() {
+        let mut state = state_under_pressure();
+        let limit = state.pressure_threshold().unwrap() / 80 * 100;
+        let mut write = |account: &str, number: u32| {
+            let action = create(&format!("/{account}-{number}"), 500, NodeLifetime::Persistent);
+            state.apply_command(&by(account, None, action), &mut Vec::new()).result
+        };
+        let results = Vec::from_iter((0..100).map(|number| write("eve", number)));
+        assert!(results[0].is_ok());
+        assert!(matches!(results[99], Err(RejectionReason::ShareExceeded { .. })));
+        assert!(write("ann", 0).is_ok());
+        assert_eq!(state.memory_bytes() * 100 / limit, 90);
     }
 
     #[test]
@@ -340,7 +398,7 @@ mod tests {
         apply(&mut state, by("ann", None, CommandAction::Write(delete)));
         apply(
             &mut state,
-            by("bob", None, create("/b", 9_000, NodeLifetime::Persistent)),
+            by("bob", None, create("/b", 99_000, NodeLifetime::Persistent)),
         );
         assert_eq!(charged(&state, "eve"), 0);
         assert_eq!(charged(&state, "bob"), state.excess_bytes());

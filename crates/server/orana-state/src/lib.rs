@@ -10,6 +10,7 @@
 //!  State    ─▶ encode ─▶ blocks ─▶ decode ─▶ State (equal digest)
 //! ```
 
+pub mod account_share;
 pub mod clock;
 mod command;
 mod fork;

@@ -131,4 +131,10 @@ pub enum RejectionReason {
     /// The client has resumed the lease at another member.
     #[error("lease was resumed at another member")]
     LeaseMoved,
+    /// The state is nearly full, and the account has used up its [share](crate::account_share).
+    #[error("account has used up its share of the memory")]
+    ShareExceeded {
+        /// What the account has added above the threshold, in bytes.
+        added: u64,
+    },
 }

@@ -169,13 +169,15 @@ impl State {
         }
         self.decisions.clear();
         let start = changes.len();
-        let account = self.causing_account(command);
+        let account = self.payer(command);
         let pending_charge = self.prepare_charge(command);
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.
             Some(lease) if !self.leases.contains_key(&lease) => Err(RejectionReason::LeaseGone),
             Some(lease) if self.has_moved(lease) => Err(RejectionReason::LeaseMoved),
-            _ => self.execute(command, changes),
+            _ => self
+                .check_share(command, &pending_charge)
+                .and_then(|()| self.execute(command, changes)),
         };
         if let Ok(effect) = &result {
             self.audit_command(command, &changes[start..]);

@@ -6,6 +6,7 @@ mod client;
 mod derived_data;
 mod drainers;
 mod fixture;
+mod full_state;
 mod guests;
 mod health_checks;
 mod isolation;

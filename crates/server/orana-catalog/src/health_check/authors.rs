@@ -46,7 +46,10 @@ impl Catalog {
             });
         if data.is_some() {
             let write = CommandAction::WriteRecord(RecordWrite::new(Area::RemoteChecks, &[&name], data));
-            self.execute(Author::Server, &directory.path, write).await?;
+            // The mark stays even if the client's write is rejected, so its account has to pay for it.
+            let account = caller.account_name();
+            let author = account.as_deref().map_or(Author::Server, Author::ServerFor);
+            self.execute(author, &directory.path, write).await?;
         }
         Ok(())
     }

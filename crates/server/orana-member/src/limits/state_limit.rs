@@ -1,13 +1,8 @@
 //! Keeps the state within the memory of the process. When the state is full, growth is rejected, while deletions,
 //! renewals and reads continue. The writes that applications need in order to register have a reserve above the limit.
 //!
-//! ```text
-//!  80 %  a warning      90 %  the versions of deleted configs are dropped
-//!  100 % data    110 % Dubbo's directories    120 % instances, locks    125 % sessions    130 % drains, accounts
-//! ```
-//!
-//! From 80 % on, an account may take only a share of the space that is left, so that it cannot lock the others out. The
-//! state keeps the [ledger](State::charged_bytes) for this.
+//! From 80 % on, the member warns, and an account may take only a [share](orana_state::account_share) of the space that
+//! is left, so that it cannot lock the others out. From 90 % on, the versions of deleted configs are dropped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,6 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_core::NamespaceId;
+use orana_state::account_share::{Demand, PRESSURE_PERCENT, allowed_bytes, is_within_share, percent_of};
 use orana_state::audit::describe_client;
 use orana_state::growth::{Growth, GrowthKind, namespace_of_config};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -27,7 +23,6 @@ use crate::replica::IgnoreOutcome;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::panic_policy::Mutex;
 
-const WARNING_PERCENT: u64 = 80;
 const CLEANUP_PERCENT: u64 = 90;
 /// The versions of deleted configs that survive a cleanup. All namespaces get an equal part.
 const GUARANTEED_HISTORY_PERCENT: u64 = 2;
@@ -85,27 +80,8 @@ pub struct StateUsage {
 impl StateUsage {
     /// Whether operators must act before writes are rejected.
     pub fn is_nearly_full(self) -> bool {
-        self.bytes >= percent_of(self.max_bytes, WARNING_PERCENT)
+        self.bytes >= percent_of(self.max_bytes, PRESSURE_PERCENT)
     }
-}
-
-/// A command that asks for memory. All amounts are in bytes.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Demand {
-    /// The size of the state, including the commands that are on their way.
-    pub(crate) used: u64,
-    /// What the command's account has added above the threshold. `None` without an account.
-    pub(crate) charged: Option<u64>,
-    /// What the command adds.
-    pub(crate) bytes: u64,
-}
-
-/// How far one kind of growth may take the state, in percent of the limit.
-struct Ceiling {
-    of_all: u64,
-    /// If a single account causes all the growth. Each of these is below 100, so whatever one account stores, the others
-    /// can still write every kind of data.
-    of_one_account: u64,
 }
 
 pub(crate) struct StateGuard {
@@ -118,40 +94,16 @@ pub(crate) struct StateGuard {
     next_review: Mutex<Instant>,
 }
 
-fn percent_of(limit: u64, percent: u64) -> u64 {
-    (limit / 100).saturating_mul(percent)
-}
-
-fn ceiling(kind: GrowthKind) -> Ceiling {
-    let (of_all, of_one_account) = match kind {
-        GrowthKind::Data => (100, 90),
-        GrowthKind::Directory => (110, 93),
-        GrowthKind::Leased => (120, 96),
-        GrowthKind::Session => (125, 97),
-        GrowthKind::Control => (130, 98),
-    };
-    Ceiling { of_all, of_one_account }
-}
-
-fn allowed_bytes(limit: u64, kind: GrowthKind) -> u64 {
-    match kind {
-        GrowthKind::Data => limit,
-        _ => percent_of(limit, ceiling(kind).of_all),
+/// How many of the bytes that are proposed but not yet applied count against a further command.
+///
+/// The state rejects the excess of an account's burst, so that burst must not keep out other accounts, nor the sessions
+/// in which they log in. Nothing but this check limits a burst of anonymous writes.
+pub(crate) fn counted_in_flight(bytes: u64, kind: GrowthKind, has_account: bool) -> u64 {
+    if has_account || kind >= GrowthKind::Session {
+        0
+    } else {
+        bytes
     }
-}
-
-/// Whether an account's growth stays within a fixed multiple of the space that would be left, like the dynamic thresholds
-/// of a shared switch buffer. The multiple is the one that stops a single account at [`Ceiling::of_one_account`].
-fn is_within_share(limit: u64, kind: GrowthKind, demand: Demand) -> bool {
-    let Some(charged) = demand.charged else {
-        return true;
-    };
-    let after = demand.used + demand.bytes;
-    let added = (charged + demand.bytes).min(after.saturating_sub(percent_of(limit, WARNING_PERCENT)));
-    let left = allowed_bytes(limit, kind).saturating_sub(after);
-    let Ceiling { of_all, of_one_account } = ceiling(kind);
-    u128::from(added) * u128::from(of_all - of_one_account)
-        <= u128::from(left) * u128::from(of_one_account - WARNING_PERCENT)
 }
 
 impl StateGuard {
@@ -171,7 +123,7 @@ impl StateGuard {
 
     /// Whether every command fits that brings the state to this size.
     pub(crate) fn has_room(&self, bytes: u64) -> bool {
-        bytes <= percent_of(self.limits.max_bytes, WARNING_PERCENT) && self.limits.namespace_quotas.is_empty()
+        bytes <= percent_of(self.limits.max_bytes, PRESSURE_PERCENT) && self.limits.namespace_quotas.is_empty()
     }
 
     /// Decides whether a command fits into the state, the share of its account, and the quota of its namespace.
@@ -211,7 +163,7 @@ impl StateGuard {
 
     /// At the leader: tells the state from which size on it has to charge growth to accounts.
     pub(crate) fn announce_threshold(&self, proposer: &Proposer) {
-        let threshold = percent_of(self.limits.max_bytes, WARNING_PERCENT);
+        let threshold = percent_of(self.limits.max_bytes, PRESSURE_PERCENT);
         let known = proposer.replica().state.read().pressure_threshold();
         if known != Some(threshold) && (known.is_some() || self.limits.max_bytes < u64::MAX) {
             let command = Command::of_server(CommandAction::SetPressureThreshold(threshold));
@@ -252,7 +204,7 @@ impl StateGuard {
                 *self.namespace_bytes.lock() = measured;
             }
             if must_free {
-                forget_deleted_configs(proposer, &state, used - percent_of(limit, WARNING_PERCENT), limit);
+                forget_deleted_configs(proposer, &state, used - percent_of(limit, PRESSURE_PERCENT), limit);
             }
         });
         let pause = MIN_REVIEW_INTERVAL.max(now.elapsed() * REVIEW_PAUSE_FACTOR);
@@ -372,6 +324,18 @@ mod tests {
     }
 
     #[test]
+    fn a_burst_in_flight_keeps_out_only_anonymous_writes() {
+        for (kind, has_account, expected) in [
+            (GrowthKind::Data, true, 0),
+            (GrowthKind::Session, false, 0),
+            (GrowthKind::Data, false, 100),
+            (GrowthKind::Leased, false, 100),
+        ] {
+            assert_eq!(counted_in_flight(100, kind, has_account), expected, "{kind:?}");
+        }
+    }
+
+    #[test]
     fn what_applications_need_has_a_reserve() {
         let limits = StateLimits {
             max_bytes: 1000,
@@ -431,20 +395,6 @@ mod tests {
                     .is_ok()
             });
             assert_eq!(writes.count(), admitted, "{namespace}");
-        }
-    }
-
-    #[test]
-    fn the_worst_single_account_leaves_the_room_that_the_threat_model_states() {
-        const LIMIT: u64 = 100_000_000;
-        let used = percent_of(LIMIT, ceiling(GrowthKind::Control).of_one_account);
-        for (kind, percent) in [(GrowthKind::Data, 1), (GrowthKind::Leased, 8)] {
-            let demand = Demand {
-                used,
-                charged: Some(0),
-                bytes: percent_of(LIMIT, percent),
-            };
-            assert!(is_within_share(LIMIT, kind, demand), "{kind:?}");
         }
     }
 }

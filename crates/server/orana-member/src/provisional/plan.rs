@@ -243,7 +243,7 @@ impl Overlay {
             };
             let change = Change {
                 at: self.began_at,
-                command: Command::of_server(grant),
+                command: Command::of_server_for(self.state.lease_account(id), grant),
             };
             let subjects = keys.iter().cloned().map(Subject::Registration);
             let times = subjects.filter_map(|subject| self.changed_at(&subject)).collect();
@@ -324,9 +324,11 @@ impl Overlay {
         };
         // A rebase may have written the registration again, long after its client's last heartbeat.
         let renewed_at = own.lease.and_then(|lease| self.renewed_at(lease));
+        // The account was credited when the side with quorum expired the lease, so it has to pay again.
+        let account = self.state.account_of_leases(own.lease);
         let change = Change {
             at: renewed_at.map_or(own.changed_at, |renewed_at| renewed_at.min(own.changed_at)),
-            command: Command::of_server(CommandAction::Register(registration)),
+            command: Command::of_server_for(account, CommandAction::Register(registration)),
         };
         Some(self.step_of_change(StepKind::Create, &subject, &change, replicated))
     }

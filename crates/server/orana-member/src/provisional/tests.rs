@@ -8,8 +8,8 @@ use std::time::Duration;
 use orana_core::{NamespaceId, Timestamp};
 use orana_state::status::Liveness;
 use orana_state::{
-    ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration, RegistrationKey,
-    RegistrationOwner, ServiceDirectory, State, Zxid,
+    AccountId, ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration,
+    RegistrationKey, RegistrationOwner, ServiceDirectory, State, Zxid,
 };
 
 use super::exchange::Cursor;
@@ -121,6 +121,21 @@ fn listed(state: &State) -> Vec<String> {
         .collect();
     addresses.sort();
     addresses
+}
+
+#[test]
+fn an_account_pays_again_for_a_registration_that_a_merge_restores() {
+    let account = Some(AccountId::new("ann"));
+    let mut quorum = Quorum::default();
+    let registration = Command::of_server_for(account, register(1, "old").action);
+    quorum.request(registration, Timestamp::UNIX_EPOCH);
+    let mut overlay = quorum.isolate();
+    renew(&mut overlay, 1, after_cut(100));
+    quorum.expire(1, after_cut(200));
+
+    quorum.merge(&overlay, after_cut(300));
+
+    assert_eq!(quorum.state.lease_account(lease_of(&quorum.state, 1)), account);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
-use orana_state::{Command, CommandAction, LeaseId, RejectionReason, ServiceDirectory, State};
+use orana_state::{AccountId, Command, CommandAction, LeaseId, RejectionReason, ServiceDirectory, State};
 
 use super::connection::LinkFailure;
 use super::copy_plan::{
@@ -168,7 +168,8 @@ impl SiteCopier {
         member.wait_for_capacity().await;
         let propose = |planned: &PlannedWrite| {
             let action = CommandAction::WriteSiteCopies(Box::new(planned.write.clone()));
-            member.propose(Command::of_server_for(&self.payer(&planned.write.directory), action))
+            let payer = AccountId::new(&self.payer(&planned.write.directory));
+            member.propose(Command::of_server_for(Some(payer), action))
         };
         let proposals: Vec<_> = plan.writes.iter().map(propose).collect();
         let outcomes = join_all(proposals).await;

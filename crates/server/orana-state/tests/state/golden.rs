@@ -10,7 +10,7 @@ use orana_core::{NamespaceId, Timestamp};
 use orana_state::audit::AuditNote;
 use orana_state::config_attributes::{AttributePatch, AttributeWrite};
 use orana_state::{
-    AclEntry, Area, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome,
+    AccountId, AclEntry, Area, ClientIdentity, ClientProtocol, Command, CommandAction, CommandEffect, CommandOutcome,
     InstanceKind, LeaseId, LogEntry, NodeLifetime, RecordWrite, Registration, RegistrationKey, RegistrationOwner,
     RejectionReason, State, WriteOp, Zxid,
 };
@@ -341,7 +341,8 @@ fn is_covered(command: &Command) {
             | RejectionReason::RolledBack
             | RejectionReason::NotAttempted
             | RejectionReason::LeaseRenewed
-            | RejectionReason::LeaseMoved => {}
+            | RejectionReason::LeaseMoved
+            | RejectionReason::ShareExceeded { .. } => {}
         },
     }
 }
@@ -366,6 +367,7 @@ fn golden_log() -> Vec<Command> {
         import_commands(),
         site_commands(),
         accepted_commands(),
+        share_commands(),
     ]
     .concat()
 }
@@ -618,6 +620,27 @@ fn accepted_commands() -> Vec<Command> {
         ..Command::of_server(CommandAction::ReportDisconnection)
     });
     commands
+}
+
+/// An account fills a state whose limit is 20,000 bytes, and another one still finds room.
+fn share_commands() -> Vec<Command> {
+    let write = |account: &str, path: &str, bytes: usize| {
+        let node = create(
+            path,
+            Some(&vec![0; bytes]),
+            vec![AclEntry::open()],
+            NodeLifetime::Persistent,
+            false,
+        );
+        Command::of_server_for(Some(AccountId::new(account)), CommandAction::Write(node))
+    };
+    vec![
+        Command::of_server(CommandAction::SetPressureThreshold(16_000)),
+        write("eve", "/full", 8_700),
+        write("eve", "/more", 100),
+        write("ann", "/other", 100),
+        Command::of_server(CommandAction::Reject(RejectionReason::ShareExceeded { added: 1 })),
+    ]
 }
 
 #[test]

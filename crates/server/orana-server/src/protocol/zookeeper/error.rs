@@ -18,6 +18,8 @@ pub(super) fn rejection_code(rejection: RejectionReason) -> ErrorCode {
         RejectionReason::Malformed => ErrorCode::MarshallingError,
         RejectionReason::LeaseGone => ErrorCode::SessionExpired,
         RejectionReason::LeaseMoved => ErrorCode::SessionMoved,
+        // The same code as when the member rejects the write before proposing it.
+        RejectionReason::ShareExceeded { .. } => ErrorCode::OperationTimeout,
         // Only the leader receives it.
         RejectionReason::LeaseRenewed => ErrorCode::SystemError,
         // ZooKeeper returns these codes for the operations of a multi before and after the failed one.

@@ -1,0 +1,114 @@
+//! The ways in which an account might take more than its share of a nearly full state.
+
+use anyhow::{Result, ensure};
+use orana_core::percent;
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests::{self, NodeMode};
+use orana_tests::scenario::eventually;
+use orana_tests::servers::protocol_cluster::ProtocolCluster;
+use orana_tests::{run_scenario, tier};
+
+use super::client::{PermissionsClient, create_node};
+use super::fixture::{LONG_SESSIONS, PermissionsFixture, REMOTE, TIMEOUT};
+
+const SMALL_STATE: (&str, &str) = ("max-state-bytes", "1MiB");
+
+/// Creates znodes below `/hog` until not even a small one fits.
+fn fill(session: &mut RawClient) -> Result<()> {
+    create_node(session, "/hog", "")?;
+    for bytes in [20_000, 100] {
+        let data = vec![0; bytes];
+        for number in 0.. {
+            let path = format!("/hog/{bytes}-{number}");
+            if !session
+                .call(&requests::create(&path, &data, NodeMode::Persistent))?
+                .is_ok()
+            {
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn ensure_room_for_another_team(fixture: &PermissionsFixture) -> Result<()> {
+    let prod = fixture.add_user("prod", "client", "namespace:prod")?;
+    let publication = "POST /nacos/v1/cs/configs?tenant=prod&group=g&dataId=a&content=b";
+    prod.http(prod.ports.nacos).expect(200, publication, "").map(drop)
+}
+
+#[tier(basic)]
+fn simultaneous_bursts_at_all_members_get_only_one_share() {
+    const WRITES: usize = 40;
+    run_scenario("full-state-bursts", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 3, &[SMALL_STATE, LONG_SESSIONS])?;
+        let members = cluster.ports.clone();
+        let fixture = PermissionsFixture::set_up(cluster, members[0])?;
+        create_node(
+            &mut fixture.add_user("hog", "client", "path:/hog")?.zookeeper()?,
+            "/hog",
+            "",
+        )?;
+        let mut sessions = Vec::new();
+        for (member, ports) in members.into_iter().enumerate() {
+            let mut session = eventually(TIMEOUT, || PermissionsClient::user(ports, "hog").zookeeper())?;
+            for number in 0..WRITES {
+                let path = format!("/hog/{member}-{number}");
+                session.queue(&requests::create(&path, &[0; 20_000], NodeMode::Ephemeral));
+            }
+            sessions.push(session);
+        }
+
+        std::thread::scope(|scope| {
+            let burst = |session: &mut RawClient| {
+                session.flush()?;
+                (0..WRITES).try_for_each(|_| session.receive(TIMEOUT).map(drop))
+            };
+            let bursts = Vec::from_iter(sessions.iter_mut().map(|session| scope.spawn(move || burst(session))));
+            bursts.into_iter().try_for_each(|burst| burst.join().expect("no panic"))
+        })?;
+
+        ensure_room_for_another_team(&fixture)
+    });
+}
+
+#[tier(basic)]
+fn closing_sessions_earns_an_account_no_room() {
+    run_scenario("full-state-sessions", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[SMALL_STATE])?;
+        let hog = fixture.add_user("hog", "client", "path:/hog")?;
+        let mut session = hog.zookeeper()?;
+        fill(&mut session)?;
+
+        for _ in 0..20 {
+            hog.zookeeper()?.close()?;
+        }
+
+        let write = requests::create("/hog/more", &[0; 500], NodeMode::Persistent);
+        ensure!(!session.call(&write)?.is_ok(), "the account has gained room");
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn rejected_changes_of_health_checks_leave_room_for_the_others() {
+    run_scenario("full-state-checks", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[&REMOTE[..], &[SMALL_STATE]].concat())?;
+        let hog = fixture.add_user("hog", "operator", "")?;
+        let mut session = hog.zookeeper()?;
+        fill(&mut session)?;
+
+        let checker = percent::encode(r#"{"type": "TCP"}"#);
+        let cluster = format!("clusterName=DEFAULT&checkPort=1&useInstancePort4Check=true&healthChecker={checker}");
+        let nacos = hog.http(hog.ports.nacos);
+        for number in 0..300 {
+            let (_, response) = nacos.request(
+                &format!("PUT /nacos/v1/ns/cluster?serviceName=s{number:0200}&{cluster}"),
+                "",
+            )?;
+            ensure!(response.to_string().contains("write rejected"), "{response}");
+        }
+
+        ensure_room_for_another_team(&fixture)
+    });
+}
