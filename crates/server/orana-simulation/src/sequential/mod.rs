@@ -65,7 +65,11 @@ pub(crate) fn run() -> Result<()> {
 }
 
 async fn start_site() -> Rc<Site> {
-    let plan = Rc::new(Plan::draw());
+    // No hostile account sends requests here, and the model does not know the data that is set up for it to find.
+    let plan = Rc::new(Plan {
+        hostile: None,
+        ..Plan::draw()
+    });
     let members = pick(&[1, 3, 3]);
     note(
         Topic::Cluster,
