@@ -83,8 +83,12 @@ async fn create_hostile_account(http: &mut HttpClient, hostile: HostileAccount) 
     let user = json!({"name": HOSTILE_USER, "password": PASSWORD, "bindings": bindings});
     http.send_json("POST", "/v1/users", user).await?;
 
-    let services = ["shop", "pay*", "warehouse", INTERFACE];
-    let user = json!({"name": DEPLOYER, "password": PASSWORD, "role": "operator", "scopes": services});
+    // Service scopes alone would also cover the hostile account's services of the same name, and a drain would need
+    // `--force` whenever that account registers the drained host. The manual tells operators to name the namespaces.
+    let namespaces = [Team::Production, Team::Development].map(|team| format!("namespace:{}", team.namespace()));
+    let services = ["shop", "pay*", "warehouse", INTERFACE].map(|name| format!("service:{name}"));
+    let scopes = [namespaces.as_slice(), services.as_slice()].concat();
+    let user = json!({"name": DEPLOYER, "password": PASSWORD, "role": "operator", "scopes": scopes});
     http.send_json("POST", "/v1/users", user).await.map(drop)
 }
 
