@@ -72,7 +72,7 @@ pub enum Author<'c> {
     /// The server itself.
     Server,
     /// The server, at the cost of the account with this name, as when the time of a temporary change is over. A site link
-    /// pays in the same way.
+    /// pays in the same way. Records store an empty name for an anonymous client, and nobody is charged for it.
     ServerFor(&'c str),
 }
 

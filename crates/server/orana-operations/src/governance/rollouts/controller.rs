@@ -12,7 +12,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{Author, ConfigId};
 use orana_core::Timestamp;
 use orana_member::wall_time;
-use orana_state::{Command, CommandAction, Zxid};
+use orana_state::{AccountId, Command, CommandAction, Zxid};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::decision::decide;
@@ -115,34 +115,35 @@ impl Operations {
             let now = wall_time();
             decide(&open.record.rollout, now - quorum_since.elapsed(), now)
         };
+        // The checks make the record grow, so its author pays for them. Otherwise, replacing the record would earn room.
         let Some(transition) = transition else {
             if open.record != stored {
-                // A rejection means that an operator has just acted. The next round starts from there.
+                // A rejection usually means that an operator has just acted. The next round starts from there.
+                let payer = (!stored.account.is_empty()).then(|| AccountId::new(&stored.account));
                 let write = CommandAction::WriteRecord(open.write());
-                self.member.propose(Command::of_server(write)).await?;
+                self.member.propose(Command::of_server_for(payer, write)).await?;
             }
             return Ok(true);
         };
-
-        // Stopping must work even if the author has run out of space.
-        let is_growth = matches!(transition, Transition::Advance | Transition::Complete);
-        let author = if is_growth {
-            Author::ServerFor(&stored.account)
-        } else {
-            Author::Server
+        let author = Author::ServerFor(&stored.account);
+        let applied = self.apply_transition(&snapshot, author, open, transition.clone(), &listeners, None);
+        let Err(error) = applied.await else {
+            return Ok(true);
         };
-        let applied = self.apply_transition(&snapshot, author, open, transition, &listeners, None);
-        match (applied.await, read()?) {
-            (Ok(_), _) => Ok(true),
-            (Err(error), Some(open)) if is_growth && is_permanent(error.code()) => {
+        let stop = match transition {
+            Transition::Advance | Transition::Complete if !is_permanent(error.code()) => return Err(error),
+            Transition::Advance | Transition::Complete => {
                 let cause = message!(RolloutBlocked, "the next step was rejected: {reason}", reason = error);
-                let pause = Transition::Pause(cause);
-                self.apply_transition(&snapshot, Author::Server, open, pause, &listeners, None)
-                    .await?;
-                Ok(true)
+                Transition::Pause(cause)
             }
-            (Err(error), _) => Err(error),
+            stop => stop,
+        };
+        // Stopping must work even if the author has run out of space. Nobody pays then, so this round's checks are dropped.
+        if let Some(open) = read()? {
+            self.apply_transition(&snapshot, Author::Server, open, stop, &listeners, None)
+                .await?;
         }
+        Ok(true)
     }
 }
 
