@@ -71,7 +71,9 @@ impl ImportCommand {
         }
         self.zookeeper_data.expect_none()?;
         let url = parse_registry(&self.from).map_err(|error| {
-            let message = format!("invalid address of the other registry: {error}");
+            let message = format!(
+                "invalid address of the other registry: {error}; percent-encode special characters in a password"
+            );
             CommandError::new(FailureKind::Usage, message)
         })?;
         match url.protocol() {

@@ -1,11 +1,15 @@
 //! Moves between Orana and Nacos in both directions, with both versions of the API. A second Orana plays Nacos.
 
+use std::sync::atomic::Ordering;
+
 use anyhow::{Result, ensure};
-use orana_tests::{TreeClient, run_scenario, tier};
+use orana_tests::host::process::LogFile;
+use orana_tests::scenario::eventually;
+use orana_tests::{InteropProcess, TreeClient, run_scenario, tier};
 use serde_json::Value;
 
-use super::MigrationServer;
-use super::nacos3_gateway::{ACCOUNT, CIPHERTEXT, Nacos3Gateway};
+use super::nacos3_gateway::{ACCOUNT, CHINESE_NAME, CIPHERTEXT, Nacos3Gateway, RENAMED};
+use super::{CHANGE_TIMEOUT, MigrationServer};
 
 const RULE: &str = "group=dubbo&dataId=a.B___C::.tag-router";
 const MAPPING: &str = "group=mapping&dataId=a.B";
@@ -104,6 +108,55 @@ fn both_versions_of_nacos_are_imported_with_the_times_of_configs() {
             orana.run(&import)?.expect(0, &[": 0 created, 1 updated, 0 removed"])?;
             nacos.ensure_equal(&orana, &["createTime", "modifyTime"])?;
         }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_config_with_a_name_that_orana_rejects_is_reported_and_the_rest_is_copied() {
+    run_scenario("import-nacos-names", 0, |scenario| {
+        let nacos = MigrationServer::start(scenario, &[])?;
+        let gateway = Nacos3Gateway::start(nacos.nacos_port)?;
+        nacos.fill()?;
+        nacos.publish(&format!("group=SHOP&dataId={RENAMED}"), "text")?;
+        let orana = MigrationServer::start(scenario, &[])?;
+
+        let import = orana.run(&format!("import --from nacos://{ACCOUNT}@{}", gateway.address))?;
+
+        import.expect(
+            6,
+            &[&format!("cannot copy `/public/SHOP/{CHINESE_NAME}`"), ": 126 created"],
+        )?;
+        nacos.ensure_equal(&orana, &[])
+    });
+}
+
+#[tier(basic)]
+fn an_import_keeps_following_after_server_errors_and_reports_each_problem_once() {
+    run_scenario("import-nacos-errors", 0, |scenario| {
+        let nacos = MigrationServer::start(scenario, &[])?;
+        let gateway = Nacos3Gateway::start(nacos.nacos_port)?;
+        let orana = MigrationServer::start(scenario, &[])?;
+        let command = orana.command(&format!("import --follow --from nacos://{ACCOUNT}@{}", gateway.address))?;
+        let mut import = InteropProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
+        import.wait_for("imported", CHANGE_TIMEOUT)?;
+        let count_in_log = |text: &str| import.log().text_from(0).matches(text).count();
+        let wait_for_note = |text: &str| {
+            eventually(CHANGE_TIMEOUT, || {
+                ensure!(count_in_log(text) > 0, "the import has not printed `{text}`");
+                Ok(())
+            })
+        };
+
+        nacos.publish(&format!("group=SHOP&dataId={RENAMED}"), "text")?;
+        wait_for_note(CHINESE_NAME)?;
+        gateway.is_failing.store(true, Ordering::SeqCst);
+        wait_for_note("connecting again")?;
+        nacos.publish(MAPPING, "later")?;
+        gateway.is_failing.store(false, Ordering::SeqCst);
+
+        eventually(CHANGE_TIMEOUT, || orana.text(MAPPING))?;
+        ensure!(count_in_log("dataId' is illegal") == 1 && count_in_log("so far") == 0);
         Ok(())
     });
 }

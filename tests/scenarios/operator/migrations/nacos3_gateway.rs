@@ -10,17 +10,23 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 
 use anyhow::{Context, Result};
+use orana_core::percent;
 use orana_tests::clients::http;
 
 /// User and password, as in an address.
 pub(super) const ACCOUNT: &str = "nacos:secret";
 /// A stored text that the gateway decrypts.
 pub(super) const CIPHERTEXT: &str = "c2VjcmV0";
+/// A data ID that the gateway shows as [`CHINESE_NAME`], like a Nacos that once allowed such names.
+pub(super) const RENAMED: &str = "legacy-name";
+pub(super) const CHINESE_NAME: &str = "订单.yaml";
 const TOKEN: &str = "eyJhbGciOiJIUzI1NiJ9";
 
 /// It ends when it is dropped.
 pub(super) struct Nacos3Gateway {
     pub(super) address: SocketAddr,
+    /// While this is set, every request gets status 500.
+    pub(super) is_failing: Arc<AtomicBool>,
     is_stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -32,16 +38,19 @@ impl Nacos3Gateway {
         let address = listener.local_addr()?;
         let is_stopping = Arc::new(AtomicBool::new(false));
         let must_stop = is_stopping.clone();
+        let is_failing = Arc::new(AtomicBool::new(false));
+        let must_fail = is_failing.clone();
         let thread = thread::spawn(move || {
             let streams = listener.incoming().map_while(Result::ok);
             for stream in streams.take_while(|_| !must_stop.load(Ordering::SeqCst)) {
-                if let Err(error) = serve(stream, backend) {
+                if let Err(error) = serve(stream, backend, must_fail.load(Ordering::SeqCst)) {
                     eprintln!("the gateway has failed: {error:#}");
                 }
             }
         });
         Ok(Nacos3Gateway {
             address,
+            is_failing,
             is_stopping,
             thread: Some(thread),
         })
@@ -59,7 +68,7 @@ impl Drop for Nacos3Gateway {
     }
 }
 
-fn serve(stream: TcpStream, backend: u16) -> Result<()> {
+fn serve(stream: TcpStream, backend: u16, must_fail: bool) -> Result<()> {
     let mut reader = BufReader::new(stream);
     let mut head = Vec::new();
     for line in reader.by_ref().lines() {
@@ -74,7 +83,13 @@ fn serve(stream: TcpStream, backend: u16) -> Result<()> {
     let mut words = head.first().context("no request")?.split(' ');
     let method = words.next().context("no method")?;
     let target = words.next().context("no path")?;
-    let (status, response) = answer(method, target, &String::from_utf8(body)?, backend)?;
+    let (status, response) = if must_fail {
+        (500, "server is DOWN now".to_owned())
+    } else {
+        let target = target.replace(&*percent::encode(CHINESE_NAME), RENAMED);
+        answer(method, &target, &String::from_utf8(body)?, backend)?
+    };
+    let response = response.replace(RENAMED, CHINESE_NAME);
     let head = format!(
         "HTTP/1.1 {status} \r\nContent-Length: {}\r\nConnection: close",
         response.len()

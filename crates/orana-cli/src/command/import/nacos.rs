@@ -41,6 +41,13 @@ enum DocumentChange {
     Written(ImportAction),
 }
 
+enum DocumentRemoval {
+    AlreadyGone,
+    /// It was changed in the destination after its import.
+    Kept,
+    Removed,
+}
+
 impl NacosRegistry {
     pub(super) fn new(url: &ServiceUrl) -> NacosRegistry {
         NacosRegistry {
@@ -247,10 +254,7 @@ impl PolledImport<'_> {
             Some(_) => return Ok(DocumentChange::Keep),
         };
         if !self.is_dry_run {
-            let written = document.write(destination, action == ImportAction::Create).await;
-            if let Err(reason) = unless_unreachable(written)? {
-                return Ok(DocumentChange::Rejected(reason));
-            }
+            document.write(destination, action == ImportAction::Create).await?;
         }
         Ok(DocumentChange::Written(action))
     }
@@ -263,7 +267,7 @@ impl PolledImport<'_> {
             let outcomes = join_all(batch.iter().map(|document| self.copy_document(document, &destination))).await;
             for (document, outcome) in batch.iter().zip(outcomes) {
                 let path = document.id.path();
-                let change = outcome?;
+                let change = unless_unreachable(outcome)?.unwrap_or_else(DocumentChange::Rejected);
                 match &change {
                     DocumentChange::Unchanged => self.report.count_unchanged(),
                     DocumentChange::Keep => self.report.keep(&path),
@@ -307,25 +311,36 @@ impl PolledImport<'_> {
         Ok(())
     }
 
+    async fn remove_document(&self, id: &DocumentId, destination: &NacosApi) -> Result<DocumentRemoval, CommandError> {
+        let Some(content) = id.read(destination).await? else {
+            return Ok(DocumentRemoval::AlreadyGone);
+        };
+        if self.checkpoint.documents.get(&id.to_string()) != Some(&content) {
+            return Ok(DocumentRemoval::Kept);
+        }
+        if !self.is_dry_run {
+            id.remove(destination).await?;
+        }
+        Ok(DocumentRemoval::Removed)
+    }
+
     /// Removes documents that were not changed since their import. Returns the number of the others.
     async fn remove_documents(&mut self, documents: Vec<DocumentId>) -> Result<usize, CommandError> {
         let destination = NacosApi::of_server(self.server, ApiVersion::V1)?;
         let mut kept = 0;
         for id in documents {
-            let name = id.to_string();
-            let imported = self.checkpoint.documents.get(&name).copied();
-            match id.read(&destination).await? {
-                None => {}
-                Some(content) if Some(content) != imported => kept += 1,
-                Some(_) => {
-                    if !self.is_dry_run {
-                        id.remove(&destination).await?;
-                    }
-                    self.report.count(ImportAction::Remove, &id.path())?;
+            match unless_unreachable(self.remove_document(&id, &destination).await)? {
+                Ok(DocumentRemoval::AlreadyGone) => {}
+                Ok(DocumentRemoval::Kept) => kept += 1,
+                Ok(DocumentRemoval::Removed) => self.report.count(ImportAction::Remove, &id.path())?,
+                Err(reason) => {
+                    // It stays in the checkpoint, so the next run tries again.
+                    self.report.fail(&id.path(), &format!("its removal: {reason}"));
+                    continue;
                 }
             }
             if !self.is_dry_run {
-                self.checkpoint.remove_document(&name);
+                self.checkpoint.remove_document(&id.to_string());
             }
         }
         Ok(kept)

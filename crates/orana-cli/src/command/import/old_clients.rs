@@ -115,7 +115,9 @@ impl OldClients {
         let is_changed = !changed.is_empty();
         let mut lines: Vec<String> = changed.iter().map(|service| self.line(service)).collect();
         if is_changed && self.services.is_empty() {
-            lines.push("no client is left on the other registry; it can be stopped".to_owned());
+            lines.push(
+                "no registered client is left on the other registry; check for readers before you stop it".to_owned(),
+            );
         }
         lines
     }
@@ -180,7 +182,7 @@ mod tests {
         let expected = [
             "/locks/a: all clients have migrated",
             "a.Shop: all clients have migrated",
-            "no client is left on the other registry; it can be stopped",
+            "no registered client is left on the other registry; check for readers before you stop it",
         ];
         assert_eq!(clients.take_report(), expected);
     }

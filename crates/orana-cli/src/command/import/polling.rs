@@ -1,7 +1,7 @@
 //! Imports from registries that are asked for everything again and again, because they report changes of
 //! single services only: Nacos and Eureka.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use orana_api::imports::RegistrationCopy;
@@ -34,7 +34,7 @@ pub(super) trait PolledRegistry {
 /// The live instances by their name.
 pub(super) type LiveInstances = BTreeMap<String, LiveInstance>;
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(super) struct LiveInstance {
     pub(super) service: String,
     /// Describes the client.
@@ -50,8 +50,10 @@ pub(super) struct PolledImport<'a> {
     pub(super) is_dry_run: bool,
     only: &'a [String],
     live: LiveCopies,
-    /// The live instances of the last copy.
+    /// The live instances that may have a copy.
     known: LiveInstances,
+    /// Those whose last change may not have arrived, because the round failed. The next round sends them again.
+    unconfirmed: BTreeSet<String>,
     clients: OldClients,
 }
 
@@ -66,6 +68,7 @@ impl ImportCommand {
             only: &self.only,
             live: LiveCopies::default(),
             known: BTreeMap::new(),
+            unconfirmed: BTreeSet::new(),
             clients: OldClients::default(),
         };
         import.report.paths_have_namespaces = self.from.starts_with("nacos://");
@@ -121,9 +124,11 @@ impl PolledImport<'_> {
             self.known.clear();
         }
         for (name, instance) in &live {
-            if self.known.get(name) == Some(instance) {
+            if self.known.get(name) == Some(instance) && !self.unconfirmed.contains(name) {
                 continue;
             }
+            self.known.insert(name.clone(), instance.clone());
+            self.unconfirmed.insert(name.clone());
             self.report.count(ImportAction::Register, name)?;
             self.clients
                 .insert_named(instance.service.clone(), name, instance.client.clone());
@@ -133,54 +138,69 @@ impl PolledImport<'_> {
                     .await?;
             }
         }
-        for (name, instance) in std::mem::take(&mut self.known) {
-            if !live.contains_key(&name) {
-                self.clients.remove_named(&instance.service, &name);
-                self.live.remove(self.server, instance.copy, &mut self.report).await?;
-            }
+        for (name, instance) in self.known.iter().filter(|(name, _)| !live.contains_key(*name)) {
+            self.unconfirmed.insert(name.clone());
+            self.clients.remove_named(&instance.service, name);
+            self.live
+                .remove(self.server, instance.copy.clone(), &mut self.report)
+                .await?;
         }
-        self.known = live;
         if !self.is_dry_run {
             self.live.flush(self.server, &mut self.report).await?;
         }
+        self.known = live;
+        self.unconfirmed.clear();
         Ok(())
     }
 
-    /// Copies changes until the registry is gone for longer than the copies stay.
+    /// Copies changes until the rounds have failed for longer than the copies stay.
+    ///
+    /// Applications depend on the copies once the first round is complete. From then on, every error is retried, because
+    /// a server that restarts or is overloaded can answer with any status.
     async fn follow(&mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {
-        let (mut is_first, mut lost) = (true, None::<Instant>);
+        let mut has_copied = false;
+        let mut failing_since = None::<Instant>;
         loop {
-            match self.copy(registry).await {
-                Ok(()) => {
-                    lost = None;
-                    // Later copies report problems only.
-                    if std::mem::take(&mut is_first) {
-                        let _ = self.report.finish();
+            match self.follow_once(registry, &mut has_copied).await {
+                Ok(()) => failing_since = None,
+                Err(CommandError::Message(kind, reason)) if has_copied || kind == FailureKind::Unreachable => {
+                    match failing_since {
+                        None => {
+                            print::note(format_args!("{reason}; connecting again"));
+                            // The copies have their full time from now on.
+                            let _ = self.live.renew(self.server).await;
+                            failing_since = Some(Instant::now());
+                        }
+                        Some(since) if since.elapsed() < COPY_TTL => {}
+                        Some(_) if kind == FailureKind::Unreachable => {
+                            print::note("the other registry is gone, and its copied registrations were removed");
+                            return Ok(());
+                        }
+                        Some(_) => return Err(CommandError::Message(kind, reason)),
                     }
-                    for line in self.clients.take_report() {
-                        print::text(&line)?;
-                    }
-                    self.live.renew_if_due(self.server).await?;
-                    self.checkpoint.set_lease(self.live.lease());
-                    self.checkpoint.save_if_due(self.server).await?;
                 }
-                Err(CommandError::Message(FailureKind::Unreachable, reason)) => match lost {
-                    None => {
-                        print::note(format_args!("{reason}; connecting again"));
-                        // The copies have their full time from now on.
-                        let _ = self.live.renew(self.server).await;
-                        lost = Some(Instant::now());
-                    }
-                    Some(lost) if lost.elapsed() >= COPY_TTL => {
-                        print::note("the other registry is gone, and its copied registrations were removed");
-                        return Ok(());
-                    }
-                    Some(_) => {}
-                },
                 Err(error) => return Err(error),
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+
+    async fn follow_once(
+        &mut self,
+        registry: &mut impl PolledRegistry,
+        has_copied: &mut bool,
+    ) -> Result<(), CommandError> {
+        self.copy(registry).await?;
+        // Later rounds report only problems.
+        if !std::mem::replace(has_copied, true) {
+            let _ = self.report.finish();
+        }
+        for line in self.clients.take_report() {
+            print::text(&line)?;
+        }
+        self.live.renew_if_due(self.server).await?;
+        self.checkpoint.set_lease(self.live.lease());
+        self.checkpoint.save_if_due(self.server).await
     }
 
     async fn undo(mut self, registry: &mut impl PolledRegistry) -> Result<(), CommandError> {

@@ -27,8 +27,8 @@ pub(super) struct ImportReport {
     /// Whether to print each change, because none is made.
     is_dry_run: bool,
     started: Instant,
-    /// When the progress was printed, which a log gets instead of a bar.
-    progress: Instant,
+    /// When the progress was printed, which a log gets instead of a bar. `None` if no progress is shown.
+    progress: Option<Instant>,
     bar: ProgressBar,
     created: usize,
     updated: usize,
@@ -41,9 +41,24 @@ pub(super) struct ImportReport {
     failed: usize,
     /// The failures in the previous summary.
     failed_before: usize,
+    printed_failures: PrintedLines,
+    printed_differences: PrintedLines,
     /// Whether paths start with a namespace, as they do for Nacos. Everything else is imported into `public`.
     pub(super) paths_have_namespaces: bool,
     changed_namespaces: BTreeSet<String>,
+}
+
+/// `--follow` meets the same problem in every round. Repeating it would bury the others, and use up [`MAX_PRINTED`].
+#[derive(Default)]
+struct PrintedLines(BTreeSet<String>);
+
+impl PrintedLines {
+    fn print_once(&mut self, bar: &ProgressBar, line: String) {
+        if self.0.len() < MAX_PRINTED && !self.0.contains(&line) {
+            bar.suspend(|| print::note(&line));
+            self.0.insert(line);
+        }
+    }
 }
 
 impl ImportReport {
@@ -51,6 +66,7 @@ impl ImportReport {
         let mut report = ImportReport::without_bar(is_dry_run);
         if !is_dry_run {
             report.bar = progress::count("nodes", None);
+            report.progress = Some(Instant::now());
         }
         report
     }
@@ -60,7 +76,7 @@ impl ImportReport {
             is_dry_run,
             bar: ProgressBar::hidden(),
             started: Instant::now(),
-            progress: Instant::now(),
+            progress: None,
             created: 0,
             updated: 0,
             removed: 0,
@@ -70,6 +86,8 @@ impl ImportReport {
             differing: 0,
             failed: 0,
             failed_before: 0,
+            printed_failures: PrintedLines::default(),
+            printed_differences: PrintedLines::default(),
             paths_have_namespaces: false,
             changed_namespaces: BTreeSet::new(),
         }
@@ -111,19 +129,15 @@ impl ImportReport {
     /// Something cannot be copied.
     pub(super) fn fail(&mut self, path: &str, reason: &str) {
         self.failed += 1;
-        if self.failed <= MAX_PRINTED {
-            self.bar
-                .suspend(|| print::note(format_args!("cannot copy `{path}`: {reason}")));
-        }
+        let note = format!("cannot copy `{path}`: {reason}");
+        self.printed_failures.print_once(&self.bar, note);
     }
 
     /// The destination has other content of its own.
     pub(super) fn keep(&mut self, path: &str) {
         self.differing += 1;
-        if self.differing <= MAX_PRINTED {
-            let note = format!("note: `{path}` has different content here that was not imported, and stays as it is");
-            self.bar.suspend(|| print::note(note));
-        }
+        let note = format!("note: `{path}` has different content here that was not imported, and stays as it is");
+        self.printed_differences.print_once(&self.bar, note);
     }
 
     /// Prints a line that the progress bar does not overwrite.
@@ -135,10 +149,11 @@ impl ImportReport {
         self.failed > 0
     }
 
-    /// Prints from time to time how far the import is.
+    /// Prints from time to time how far the first full copy is.
     pub(super) fn print_progress(&mut self) {
-        if !self.is_dry_run && self.bar.is_hidden() && self.progress.elapsed() >= PROGRESS_INTERVAL {
-            self.progress = Instant::now();
+        let is_due = self.progress.is_some_and(|last| last.elapsed() >= PROGRESS_INTERVAL);
+        if is_due && self.bar.is_hidden() {
+            self.progress = Some(Instant::now());
             let done = self.created + self.updated + self.unchanged + self.registered;
             print::note(format_args!("{done} nodes so far"));
         }

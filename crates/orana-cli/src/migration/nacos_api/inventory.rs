@@ -133,12 +133,14 @@ impl NacosApi {
         let details = details.filter(|details| details.data_id == listed.row.data_id && details.md5.is_some());
         // The details have the decrypted text, and the list has the one that clients get.
         let row = listed.row.clone();
+        let details = details.unwrap_or_default();
         Ok(ConfigDetails {
+            desc: details.desc.or(row.desc),
             content: row.content,
             format: row.format,
             app_name: row.app_name,
             encrypted_data_key: row.encrypted_data_key,
-            ..details.unwrap_or_default()
+            ..details
         })
     }
 

@@ -90,6 +90,8 @@ pub(super) struct ConfigRow {
     pub(super) format: Option<String>,
     pub(super) app_name: Option<String>,
     pub(super) encrypted_data_key: Option<String>,
+    /// r-nacos reports the description only here.
+    pub(super) desc: Option<String>,
 }
 
 /// One configuration for administrators: `show=all` in version 1.
