@@ -436,3 +436,32 @@ fn the_digest_of_a_password_is_stored_only_for_an_acl() {
         Ok(())
     });
 }
+
+#[tier(basic)]
+fn a_scoped_eureka_client_gets_deltas_of_only_what_it_may_read() {
+    run_scenario("isolation-eureka-deltas", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let shop = fixture.add_user("shop", "client", "shop")?;
+        let eureka = shop.http(shop.ports.eureka).with("Accept: application/json");
+        let ensure_delta = |hash_code: &str, actions: &[&str]| {
+            let delta = &eureka.expect(200, "GET /eureka/apps/delta", "")?["applications"];
+            ensure!(!delta.to_string().contains("BANK"), "{delta}");
+            let instances = Vec::from_iter(actions.iter().map(|action| json!({"actionType": action})));
+            let application = json!([{"name": "SHOP", "instance": instances}]);
+            ensure_fields(delta, json!({"apps__hashcode": hash_code, "application": application}))
+        };
+        for service in ["shop", "bank"] {
+            for host in ["127.0.9.1", "127.0.9.2"] {
+                ensure!(register(&fixture.root, "public", service, host)? == 200);
+            }
+        }
+        eventually(TIMEOUT, || ensure_delta("UP_2_", &["ADDED", "ADDED"]))?;
+
+        for service in ["bank", "shop"] {
+            let removal = format!("DELETE /nacos/v1/ns/instance?serviceName={service}&ip=127.0.9.1&port=80");
+            fixture.root.http(fixture.ports.nacos).expect(200, &removal, "")?;
+        }
+
+        eventually(TIMEOUT, || ensure_delta("UP_1_", &["ADDED", "DELETED"]))
+    });
+}

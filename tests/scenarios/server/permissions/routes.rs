@@ -103,6 +103,7 @@ pub(super) const READS: &[(SubjectKind, Route)] = &[
     (App, get("GET /nacos/v3/admin/ns/instance/list?serviceName={name}")),
     (App, get("GET /nacos/v3/admin/ns/service?serviceName={name}")),
     (App, get("GET /eureka/apps")),
+    (App, get("GET /eureka/apps/delta")),
     (App, get("GET /eureka/apps/{name}")),
     (App, get("GET /eureka/vips/{name}")),
     (App, get("GET /v1/instances/{name}")),

@@ -26,6 +26,14 @@ const CHANGE_RETENTION: Duration = Duration::from_secs(180);
 
 static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
+/// Whether a client may see the instances in a directory.
+pub(super) type Visibility<'a> = &'a dyn Fn(&ServiceDirectory) -> bool;
+
+/// The [`Visibility`] of an account without scopes.
+pub(super) fn sees_all(_: &ServiceDirectory) -> bool {
+    true
+}
+
 /// How a client wants its documents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct DocumentStyle {
@@ -72,6 +80,7 @@ struct LastChange {
 #[derive(Clone)]
 struct RemovedInstance {
     info: Arc<InstanceInfo>,
+    directory: ServiceDirectory,
     removed_at: Timestamp,
 }
 
@@ -153,6 +162,7 @@ impl ApplicationList {
         }
         removed.extend(known.into_values().map(|(gone, _)| RemovedInstance {
             info: Arc::new(gone.info()),
+            directory: gone.directory.clone(),
             removed_at: now,
         }));
         application.changes = changes;
@@ -204,25 +214,26 @@ impl ApplicationList {
             .applications()
             .map(|application| application.encoded(catalog, style))
             .collect();
-        style
-            .format
-            .applications(self.head(&self.hash_code()), parts.iter().map(|part| as_text(part)))
+        style.format.applications(
+            self.head(&self.hash_code(&sees_all)),
+            parts.iter().map(|part| as_text(part)),
+        )
     }
 
-    /// The instances that have changed, as a document.
-    pub(super) fn encode_changes(&self, style: DocumentStyle, now: Timestamp) -> String {
+    /// The instances that have changed, as a document. Its hash code, too, covers only what the client `sees`.
+    pub(super) fn encode_changes(&self, style: DocumentStyle, now: Timestamp, sees: Visibility<'_>) -> String {
         let since = now - CHANGE_RETENTION;
         let names: BTreeSet<&Arc<str>> = self.applications.keys().chain(self.removed.keys()).collect();
         let encoded = names.into_iter().filter_map(|name| {
             let changed = self
                 .applications
                 .get(name)
-                .map_or(Vec::new(), |application| application.changed_since(since));
+                .map_or(Vec::new(), |application| application.changed_since(since, sees));
             let changed = changed.iter().map(|(info, action)| (info, *action));
             // Java clients add an application that they do not know with all its entries, deleted ones
             // included, at the first entry that was not deleted. They remove only those that follow.
             let removed = self.removed.get(name).into_iter().flatten();
-            let removed = removed.filter(|removed| removed.removed_at >= since);
+            let removed = removed.filter(|removed| removed.removed_at >= since && sees(&removed.directory));
             let mut entries = changed
                 .chain(removed.map(|removed| (&*removed.info, ActionType::Deleted)))
                 .peekable();
@@ -232,7 +243,7 @@ impl ApplicationList {
         let encoded: Vec<String> = encoded.collect();
         style
             .format
-            .applications(self.head(&self.hash_code()), encoded.iter().map(String::as_str))
+            .applications(self.head(&self.hash_code(sees)), encoded.iter().map(String::as_str))
     }
 
     fn head<'a>(&self, hash_code: &'a str) -> ApplicationsHead<'a> {
@@ -243,9 +254,9 @@ impl ApplicationList {
     }
 
     /// Clients compute the same from all instances that they got, whatever their status.
-    fn hash_code(&self) -> String {
-        let changes = self.applications.values().flat_map(|application| &application.changes);
-        hash_code(changes.map(|change| change.status))
+    fn hash_code(&self, sees: Visibility<'_>) -> String {
+        let applications = self.applications.values();
+        hash_code(applications.flat_map(|application| application.statuses(sees)))
     }
 }
 
@@ -291,18 +302,33 @@ impl Application {
         self.entries().into_iter().zip(self.changes.iter().copied())
     }
 
-    fn changed_since(&self, since: Timestamp) -> Vec<(InstanceInfo, ActionType)> {
+    fn statuses(&self, sees: Visibility<'_>) -> Vec<InstanceStatus> {
+        // Most clients see all of an application or none of it, which saves listing its entries at each poll.
+        let visible = self.listings.iter().filter(|listing| sees(&listing.directory)).count();
+        if visible == 0 {
+            return Vec::new();
+        }
+        if visible == self.listings.len() {
+            return self.changes.iter().map(|change| change.status).collect();
+        }
+        let entries = self.entries_with_changes().filter(|(entry, _)| sees(entry.directory));
+        entries.map(|(_, change)| change.status).collect()
+    }
+
+    fn changed_since(&self, since: Timestamp, sees: Visibility<'_>) -> Vec<(InstanceInfo, ActionType)> {
         if self.changes.iter().all(|change| change.at < since) {
             return Vec::new();
         }
-        let changed = self.entries_with_changes().filter(|(_, change)| change.at >= since);
+        let changed = self
+            .entries_with_changes()
+            .filter(|(entry, change)| change.at >= since && sees(entry.directory));
         changed.map(|(entry, change)| (entry.info(), change.action)).collect()
     }
 
     /// The application as a part of a document.
     pub(super) fn encoded(&self, catalog: &Catalog, style: DocumentStyle) -> Bytes {
         catalog.encoded_document(&format!("eureka {style:?} {}", self.name), self.serial, || {
-            let instances = self.changed_since(Timestamp::MIN);
+            let instances = self.changed_since(Timestamp::MIN, &sees_all);
             let instances = instances.iter().map(|(info, action)| (info, *action));
             style
                 .format
@@ -361,7 +387,7 @@ mod tests {
             format: DocumentFormat::Json,
             detail: InstanceDetail::Full,
         };
-        let document: serde_json::Value = serde_json::from_str(&list.encode_changes(style, now)).unwrap();
+        let document: serde_json::Value = serde_json::from_str(&list.encode_changes(style, now, &sees_all)).unwrap();
         let instances = document["applications"]["application"][0]["instance"].as_array();
         let describe =
             |one: &serde_json::Value| format!("{} {}", one["actionType"], one["instanceId"]).replace('"', "");

@@ -9,6 +9,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_catalog::{Access, ClientLabel, ListRead, application_directory};
+use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_wire::eureka::{
@@ -75,8 +76,8 @@ impl<'r> RequestHandler<'r> {
                         })
                         .await;
                 }
-                // As with Eureka's `disableDelta`, the client then asks for the whole list.
-                EurekaRequest::ListChanges => return Ok(StatusCode::FORBIDDEN.into_response()),
+                // A 403, as with Eureka's `disableDelta`, would leave py_eureka_client with its first list forever.
+                EurekaRequest::ListChanges => return self.list_visible_changes().await,
                 other => match other.application() {
                     Some(name) => self.check_application(name, Access::Read)?,
                     None => self.caller.check_reading(PUBLIC_NAMESPACE, ALL_APPLICATIONS)?,
@@ -135,10 +136,8 @@ impl<'r> RequestHandler<'r> {
     }
 
     async fn list(&self, only_changes: bool) -> HandlerResult {
-        // A client keeps polling one member, wherever its renewals go. One that starts needs the whole list at once.
         if only_changes {
-            let client = ("eureka", self.caller.origin().address);
-            self.adapter.catalog.member().admit_poll(client)?;
+            self.admit_poll()?;
         }
         let key = ListKey {
             only_changes,
@@ -161,6 +160,22 @@ impl<'r> RequestHandler<'r> {
         let list = self.adapter.lists.current().await?;
         self.record_poll(revision);
         Ok(self.client.document(list.encode_selected(self.client.style, select)))
+    }
+
+    async fn list_visible_changes(&self) -> HandlerResult {
+        self.admit_poll()?;
+        let revision = self.adapter.catalog.revision();
+        let list = self.adapter.lists.current().await?;
+        self.record_poll(revision);
+        let changes = list.encode_changes(self.client.style, wall_time(), &|directory| self.sees(directory));
+        Ok(self.client.document(changes))
+    }
+
+    /// A client keeps polling one member for changes, wherever its renewals go. One that starts needs the whole list at
+    /// once, so that request is never checked.
+    fn admit_poll(&self) -> Result<(), EurekaError> {
+        let client = ("eureka", self.caller.origin().address);
+        Ok(self.adapter.catalog.member().admit_poll(client)?)
     }
 
     /// A drain waits for the clients that poll.

@@ -15,7 +15,7 @@ use orana_catalog::Catalog;
 use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, PushPacer, TopicPace, wall_time};
 
-use super::application_list::{ApplicationList, DocumentStyle};
+use super::application_list::{ApplicationList, DocumentStyle, sees_all};
 use super::error::EurekaError;
 use crate::protocol::gzip::compress;
 
@@ -159,7 +159,7 @@ impl ListCache {
 impl ListKey {
     fn encode(self, catalog: &Catalog, list: &ApplicationList) -> Vec<u8> {
         let text = if self.only_changes {
-            list.encode_changes(self.style, wall_time())
+            list.encode_changes(self.style, wall_time(), &sees_all)
         } else {
             list.encode_all(catalog, self.style)
         };
