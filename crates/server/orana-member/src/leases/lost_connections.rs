@@ -31,8 +31,9 @@ const BURST_TIME: Duration = Duration::from_millis(500);
 const INQUIRY_TIME: Duration = Duration::from_secs(8);
 /// A client that was told to move has subscribed again within this time. It does not back off as it does after an error.
 const MOVE_TIME: Duration = Duration::from_secs(8);
-/// Just below the period of a connection's lease, whose expiry could start self-preservation.
-const RECONNECT_WINDOW: Duration = Duration::from_secs(28);
+/// nacos-sdk-python 3 registers and subscribes again only on a 30-second timer, which skips a turn while it is
+/// disconnected. This is also just below the period of a connection's lease, whose expiry could start self-preservation.
+const RECONNECT_WINDOW: Duration = Duration::from_secs(38);
 /// Caps the losses without a lease, which serve only as evidence. The others are bounded by the number of leases.
 const MAX_LOSSES: usize = 100_000;
 
@@ -417,10 +418,10 @@ mod tests {
             (1, 0, None, 1, Some(3)),
             (9, 0, None, 1, Some(3)),
             (10, 10, None, 1, Some(3)),
-            (11, 9, None, 28, None),
+            (11, 9, None, 38, None),
             (1, 1, PROXY, 1, Some(3)),
-            (1, 0, PROXY, 28, None),
-            (2, 0, PROXY, 28, None),
+            (1, 0, PROXY, 38, None),
+            (2, 0, PROXY, 38, None),
         ] {
             for (is_resumable, after) in [(false, Some(bound_after)), (true, resumable_after)] {
                 let member = Member::new(survivors, proxy);
@@ -436,7 +437,7 @@ mod tests {
 
     #[test]
     fn a_lone_client_has_crashed_if_its_proxy_has_stayed_up_at_another_member() {
-        for (opened_ms, seen_ms, after) in [(0, 7_000, 8), (2_000, 7_000, 28), (0, 900, 28)] {
+        for (opened_ms, seen_ms, after) in [(0, 7_000, 8), (2_000, 7_000, 38), (0, 900, 38)] {
             let mut member = Member::new(0, PROXY);
             let at = |ms| member.lost_at - Duration::from_secs(1) + Duration::from_millis(ms);
             member.proxy_uptime = Some(at(opened_ms)..at(seen_ms));
@@ -467,7 +468,7 @@ mod tests {
         member.lose(0, None, false, true);
         member.lose(1, None, true, false);
         member.losses.note_disturbance(member.lost_at);
-        assert_eq!(member.abandoned(), [(28, 1)]);
+        assert_eq!(member.abandoned(), [(38, 1)]);
     }
 
     #[test]
@@ -480,7 +481,7 @@ mod tests {
             member.losses.note_overload(second, now);
             assert!(member.losses.take_abandoned(&member.context(), now).bound.is_empty());
         }
-        assert_eq!(member.abandoned(), [(47, 1)]);
+        assert_eq!(member.abandoned(), [(57, 1)]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ pub(crate) const LEASE: Duration = Duration::from_secs(10);
 /// How long self-preservation lasts.
 pub(crate) const SELF_PRESERVATION: Duration = Duration::from_secs(10);
 /// The lease of a Nacos gRPC connection, which the server chooses.
-pub(crate) const CONNECTION_LEASE: Duration = Duration::from_secs(30);
+pub(crate) const CONNECTION_LEASE: Duration = Duration::from_secs(40);
 /// How long a member asks the others if the only connection that it had from the load balancer has closed.
 const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
 /// For an election, and for the next check of the deadlines.

@@ -25,8 +25,8 @@ use crate::timeline::note;
 
 const NOT_FOUND: i64 = 404;
 const LAST_INSTANCE: i64 = 409;
-/// A member that has lost connections waits up to 28 seconds for their clients.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(40);
+/// A member that has lost connections waits up to 38 seconds for their clients.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(50);
 /// After a restart, a member waits this long for its polling clients.
 const POLL_TIMEOUT: Duration = Duration::from_secs(40);
 

@@ -14,9 +14,9 @@ use orana_state::{Command, CommandEffect, LeaseId};
 
 use crate::protocol::nacos::naming::EarlierWrites;
 
-/// How long the instances of a lost client remain if this server cannot remove them. Clients reconnect and
-/// register again within a few seconds.
-const LEASE_PERIOD: Duration = Duration::from_secs(30);
+/// How long the instances of a lost client remain if this server cannot remove them. Most clients register again
+/// within a few seconds, but nacos-sdk-python 3 does so up to 30 seconds after it has reconnected.
+const LEASE_PERIOD: Duration = Duration::from_secs(40);
 
 /// Why there is no lease.
 #[derive(Clone, Debug, thiserror::Error)]
