@@ -490,7 +490,8 @@ async fn read_states(
             missing == Some(*removed) && known.is_some_and(|known| known.iter().all(|(_, other)| other != address))
         });
         let is_complete = states.len() + usize::from(is_removed) == members.len();
-        if is_complete && states.iter().all(|(_, state)| state.zxid() == states[0].1.zxid()) {
+        // Equal zxids are not enough, because an entry without a write still advances the state's clock.
+        if is_complete && states.iter().all(|(_, state)| state.index() == states[0].1.index()) {
             return Ok(states);
         }
         log(format_args!("{} members answer, {missing:?} does not", states.len()));
