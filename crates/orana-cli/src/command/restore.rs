@@ -64,7 +64,8 @@ impl RestoreCommand {
             "restored {} nodes and {} sessions of {} as the new cluster {cluster} in `{data}`\n\n\
              Start one server with this directory. Without other members: `orana server --data {data}`.\n\
              With others, add `--peer` and `--peers` as for a new cluster. They start with empty data directories.\n\n\
-             {EXPIRY_WARNING}",
+             {EXPIRY_WARNING}\n\n\
+             Accounts, passwords and tokens are as they were in the backup. Revoke again those that you have revoked since.",
             header.nodes,
             header.leases,
             format_time(header.created),

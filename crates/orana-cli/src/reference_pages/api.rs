@@ -92,7 +92,8 @@ fn body_types(body: &Value) -> String {
 fn request_section(method: &str, path: &str, operation: &Value) -> String {
     let mut section = format!("### `{} {path}`\n\n", method.to_uppercase());
     let summary = format!("{} {}", text(&operation["summary"]), text(&operation["description"]));
-    section.push_str(&format!("{} Role: {}.\n\n", summary.trim(), text(&operation["x-role"])));
+    let role = operation["x-role"].as_str().unwrap_or("none");
+    section.push_str(&format!("{} Role: {role}.\n\n", summary.trim()));
     let mut rows = Vec::new();
     for parameter in items(&operation["parameters"]) {
         let name = field_name(text(&parameter["name"]), parameter["required"] == true);
