@@ -21,6 +21,8 @@ const PROVIDERS: u16 = 12;
 const CRASH_TIME: Duration = Duration::from_secs(15);
 /// Several times as long as a member needs to remove a crashed client, or to end a drain.
 const SETTLE_TIME: Duration = Duration::from_secs(4);
+/// How often nacos-sdk-python 3 repeats the registrations of a lost connection.
+const PYTHON_REDO_INTERVAL: Duration = Duration::from_secs(30);
 /// Longer than the reconnect window, and much shorter than self-preservation.
 const MAX_WAIT: Duration = Duration::from_secs(60);
 const SETTINGS: &[(&str, &str)] = &[("drain-apply-other", "100ms")];
@@ -98,6 +100,8 @@ fn providers_that_were_killed_together_leave_after_the_reconnect_window() {
         let _survivor = provide(grpc_port, PROVIDERS + 1)?;
         let killed: Result<Vec<_>> = (1..=PROVIDERS).map(|port| provide(grpc_port, port)).collect();
         drop(killed?);
+        // The member cannot tell them from clients behind a restarted proxy, which may register again this late.
+        thread::sleep(PYTHON_REDO_INTERVAL);
         ensure_stays_healthy(member, PROVIDERS + 1)?;
         eventually(MAX_WAIT, || ensure_healthy(member, 1))
     });
