@@ -353,6 +353,49 @@ fn a_node_is_still_followed_after_a_lost_connection() {
     });
 }
 
+#[tier(basic)]
+fn a_provider_that_stops_while_the_import_is_disconnected_loses_its_copy() {
+    run_scenario("import-missed-removal", 0, |scenario| {
+        let old = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+        let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
+        let (directory, _) = provider(0);
+        let names = [0, 1, 2].map(|number| provider(number).1);
+        let paths = names.each_ref().map(|name| format!("{directory}/{name}"));
+        TreeClient::new(old.address())?.put(&directory, "")?;
+        let mut session = RawClient::connect(old.port(), SESSION_TIMEOUT_MS)?;
+        for path in &paths {
+            ensure!(session.call(&requests::create(path, b"", NodeMode::Ephemeral))?.is_ok());
+        }
+        let (to_source, to_api) = (TcpProxy::new(old.port())?, TcpProxy::new(orana.admin().port())?);
+        let mut command = Command::new(paths::orana_binary()?);
+        command.args(["import", "--follow", "--zookeeper", &orana.address()]);
+        command.args(["--from", &format!("zookeeper://{}", to_source.address())]);
+        command.args(["--server", &to_api.address().to_string()]);
+        let log = scenario.dir().join("import.log");
+        let mut import = InteropProcess::start(command, "import", LogFile::new(log.clone()))?;
+        import.wait_for("imported", CHANGE_TIMEOUT)?;
+        let count_retries = || anyhow::Ok(std::fs::read_to_string(&log)?.matches("connecting again").count());
+
+        let tree = TreeClient::new(orana.address())?;
+        for (stopped, proxy) in [to_source, to_api].iter().enumerate() {
+            let retries = count_retries()?;
+            proxy.cut();
+            ensure!(session.call(&requests::delete(&paths[stopped]))?.is_ok());
+            eventually(2 * CHANGE_TIMEOUT, || {
+                ensure!(count_retries()? > retries, "the import has not noticed the outage");
+                Ok(())
+            })?;
+            proxy.restore();
+            eventually(CHANGE_TIMEOUT, || {
+                let copies = tree.children(&directory)?;
+                ensure!(copies == names[stopped + 1..], "after outage {stopped}: {copies:?}");
+                Ok(())
+            })?;
+        }
+        Ok(())
+    });
+}
+
 #[tier(interop)]
 fn disabled_instances_of_nacos_are_copied_or_reported() {
     run_scenario("import-disabled", 0, |scenario| {

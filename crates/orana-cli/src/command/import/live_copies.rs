@@ -54,15 +54,14 @@ impl LiveCopies {
         Ok(())
     }
 
-    /// The registration does not exist any more.
+    /// Removes the copy of a registration. The server applies the removals of a request first, so an earlier insertion
+    /// of the same registration must have been flushed.
     pub(super) async fn remove(
         &mut self,
         server: &ServerArgs,
         copy: RegistrationCopy,
         report: &mut ImportReport,
     ) -> Result<(), CommandError> {
-        let name = copy.name();
-        self.waiting.copies.retain(|copy| copy.name() != name);
         self.waiting_bytes += size(&copy);
         self.waiting.removed.push(copy);
         if self.waiting.removed.len() >= MAX_COPIES || self.waiting_bytes >= MAX_BYTES {

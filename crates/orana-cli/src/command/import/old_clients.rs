@@ -104,9 +104,11 @@ impl OldClients {
         existed
     }
 
-    /// Forgets all clients, because they are read again.
-    pub(super) fn clear(&mut self) {
-        self.changed.extend(std::mem::take(&mut self.services).into_keys());
+    /// Forgets all clients, because they are read again. Returns the paths of their nodes.
+    pub(super) fn clear(&mut self) -> Vec<String> {
+        let services = std::mem::take(&mut self.services);
+        self.changed.extend(services.keys().cloned());
+        services.into_values().flat_map(BTreeMap::into_keys).collect()
     }
 
     /// One line for each service whose clients have changed since the last call.

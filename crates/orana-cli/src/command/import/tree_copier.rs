@@ -38,6 +38,9 @@ pub(super) struct TreeCopier<'a> {
     pub(super) live: LiveCopies,
     pub(super) stats: StatCopier,
     pub(super) clients: OldClients,
+    /// The ephemeral nodes whose copies are removed when the current copy ends, unless it finds them again. They stay
+    /// here until the server has confirmed that, so a copy that fails loses no removal.
+    pub(super) stale_ephemerals: HashSet<String>,
     pub(super) stateful_clients: StatefulClients,
     pub(super) report: ImportReport,
     /// Whether to set watches.
@@ -217,9 +220,30 @@ impl TreeCopier<'_> {
         }
         if !self.destination.is_dry_run {
             self.live.flush(self.server, &mut self.report).await?;
+            self.remove_stale_copies().await?;
         }
+        self.stale_ephemerals.clear();
         self.is_copying = false;
         Ok(())
+    }
+
+    /// Prepares a full copy. No watch reports the nodes that were deleted between two sessions, so every known
+    /// ephemeral node counts as stale until it is found again.
+    pub(super) fn start_over(&mut self) {
+        self.watched.clear();
+        self.stale_ephemerals.extend(self.clients.clear());
+    }
+
+    async fn remove_stale_copies(&mut self) -> Result<(), CommandError> {
+        for path in &self.stale_ephemerals {
+            // Only the path matters, but outside Dubbo's directories the data must look like an instance.
+            let copy = RegistrationCopy::ZooKeeper {
+                path: path.clone(),
+                data: r#"{"address":"","port":0}"#.to_owned(),
+            };
+            self.live.remove(self.server, copy, &mut self.report).await?;
+        }
+        self.live.flush(self.server, &mut self.report).await
     }
 
     /// Reads everything but the data, whose size is known afterwards.
@@ -286,11 +310,8 @@ impl TreeCopier<'_> {
     async fn remove(&mut self, paths: Vec<String>) -> Result<(), CommandError> {
         let mut nodes = Vec::new();
         for path in paths {
-            if self.clients.remove(&path) {
-                // Only the path matters, unless the node is no directory of Dubbo.
-                let data = r#"{"address":"","port":0}"#.to_owned();
-                let copy = RegistrationCopy::ZooKeeper { path, data };
-                self.live.remove(self.server, copy, &mut self.report).await?;
+            if self.clients.remove(&path) || self.stale_ephemerals.contains(&path) {
+                self.stale_ephemerals.insert(path);
             } else {
                 nodes.push(path)
             }
@@ -429,6 +450,7 @@ impl TreeCopier<'_> {
         if is_ephemeral(&node.stat) {
             let data = data.unwrap_or_default();
             self.clients.insert(path, data, node.stat.ephemeral_owner);
+            self.stale_ephemerals.remove(path);
             if is_registration(path, data) {
                 let Ok(data) = str::from_utf8(data) else {
                     self.report

@@ -125,6 +125,7 @@ impl ZooKeeperImport<'_> {
             live: LiveCopies::default(),
             stats: StatCopier::new(&self.name),
             clients: OldClients::default(),
+            stale_ephemerals: HashSet::new(),
             stateful_clients: StatefulClients::default(),
             report: ImportReport::new(self.command.dry_run),
             is_following: self.command.follow,
@@ -181,11 +182,16 @@ impl ZooKeeperImport<'_> {
     }
 
     /// Follows the source until it is gone for longer than the copies stay.
+    ///
+    /// While applications may depend on the copies, every error is retried, because a server that restarts or is
+    /// overloaded can respond with any status.
     async fn follow(&self, copier: &mut TreeCopier<'_>) -> Result<(), CommandError> {
+        let mut in_sync_at = None;
         loop {
-            let Err(error) = self.follow_session(copier).await;
+            let Err(error) = self.follow_session(copier, &mut in_sync_at).await;
+            let has_copies = in_sync_at.is_some_and(|at| at.elapsed() < COPY_TTL);
             match &error {
-                CommandError::Message(FailureKind::Unreachable, reason) => {
+                CommandError::Message(kind, reason) if has_copies || *kind == FailureKind::Unreachable => {
                     print::note(format_args!("{reason}; connecting again"));
                 }
                 _ => return Err(error),
@@ -198,17 +204,21 @@ impl ZooKeeperImport<'_> {
     }
 
     /// Copies everything, then each change, until a connection breaks.
-    async fn follow_session(&self, copier: &mut TreeCopier<'_>) -> Result<Infallible, CommandError> {
+    async fn follow_session(
+        &self,
+        copier: &mut TreeCopier<'_>,
+        in_sync_at: &mut Option<Instant>,
+    ) -> Result<Infallible, CommandError> {
         let server = &self.command.server;
         loop {
-            copier.watched.clear();
-            copier.clients.clear();
+            copier.start_over();
             self.copy_all(copier).await?;
             copier.destination.checkpoint.set_lease(copier.live.lease());
             // Failures are printed, and the next full copy tries again.
             let _ = copier.report.finish();
             let copied = Instant::now();
             while copied.elapsed() < FULL_COPY_INTERVAL {
+                *in_sync_at = Some(Instant::now());
                 for line in copier.clients.take_report() {
                     print::text(&line)?;
                 }
