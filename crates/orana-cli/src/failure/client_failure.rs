@@ -3,6 +3,7 @@
 use http::StatusCode;
 use orana_api::Problem;
 use orana_api::client::{ClientError, ClientFailure, HttpError, Rejection};
+use orana_tls::HandshakeFailure;
 
 use crate::connection::server_target::DEFAULT_PORT;
 use crate::failure::manual_section::{ManualSection, is_from_other_port};
@@ -28,6 +29,9 @@ fn server_failure(error: ClientError) -> CommandError {
         return foreign_failure(error);
     };
     let hint = match cause {
+        HttpError::NotConnected(cause) if cause.kind == HandshakeFailure::Closed => {
+            "; if a load balancer has picked a member that is down, try again; otherwise, check the server's TLS settings"
+        }
         HttpError::NotConnected(_) | HttpError::Closed(_) if error.url.starts_with("https://") => {
             "; check the certificates, and that `orana server` is running there with TLS"
         }
