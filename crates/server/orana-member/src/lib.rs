@@ -36,7 +36,7 @@ pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, 
 pub use config::MemberConfig;
 pub use error::{EngineError, LeaderError, MemberError, MemberFailure, SizeViolation, StartError, UnknownOutcome};
 pub use health::{MAX_CLOCK_SKEW, StateCheck, StateDigest, UnfitReason};
-pub use leases::lost_connections::{ConnectionLoss, LostLease};
+pub use leases::lost_connections::{CONNECTION_LEASE_PERIOD, ConnectionLoss, LostLease};
 pub use leases::mass_expiry::{ClientDescription, MassExpiryConfig};
 pub use leases::{LeaseDeadline, LeaseHolder};
 pub use limits::state_limit::{NamespaceQuotas, StateLimits, StateUsage};

@@ -31,9 +31,11 @@ const BURST_TIME: Duration = Duration::from_millis(500);
 const INQUIRY_TIME: Duration = Duration::from_secs(8);
 /// A client that was told to move has subscribed again within this time. It does not back off as it does after an error.
 const MOVE_TIME: Duration = Duration::from_secs(8);
-/// nacos-sdk-python 3 registers and subscribes again only on a 30-second timer, which skips a turn while it is
-/// disconnected. This is also just below the period of a connection's lease, whose expiry could start self-preservation.
-const RECONNECT_WINDOW: Duration = Duration::from_secs(38);
+/// The period of a [`LostLease::Bound`] lease, and so the longest time that the instances of a lost connection wait for
+/// their client. Most clients register again within seconds, but nacos-sdk-python 3 does so only on a 30-second timer.
+pub const CONNECTION_LEASE_PERIOD: Duration = Duration::from_secs(40);
+/// Ends just before the lease would expire, because an expiry could start self-preservation.
+const RECONNECT_WINDOW: Duration = CONNECTION_LEASE_PERIOD.saturating_sub(Duration::from_secs(2));
 /// Caps the losses without a lease, which serve only as evidence. The others are bounded by the number of leases.
 const MAX_LOSSES: usize = 100_000;
 

@@ -5,18 +5,14 @@
 //! bits, so that every member can recognize a client that reconnects, at no cost in memory.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use orana_catalog::ClientFingerprint;
 use orana_member::panic_policy::Mutex;
-use orana_member::{LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
+use orana_member::{CONNECTION_LEASE_PERIOD, LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
 use orana_state::{Command, CommandEffect, LeaseId};
 
 use crate::protocol::nacos::naming::EarlierWrites;
-
-/// How long the instances of a lost client remain if this server cannot remove them. Most clients register again
-/// within a few seconds, but nacos-sdk-python 3 does so up to 30 seconds after it has reconnected.
-const LEASE_PERIOD: Duration = Duration::from_secs(40);
 
 /// Why there is no lease.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -79,7 +75,7 @@ impl ConnectionLease {
         for (slot, byte) in secret.iter_mut().zip(client.0) {
             *slot = byte;
         }
-        let period_ms = u32::try_from(LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX);
+        let period_ms = u32::try_from(CONNECTION_LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX);
         let grant = self.member.instance_lease_grant(period_ms, secret, rand::random());
         let outcome = self.member.propose_for_instance(Command::of_server(grant)).await?;
         let Ok(CommandEffect::Granted(id)) = outcome.result else {
