@@ -35,6 +35,10 @@ pub(crate) struct Plan {
     pub(crate) max_fault_interval: Duration,
     /// Only with `has_auth`.
     pub(crate) hostile: Option<HostileAccount>,
+    /// Whether the Nacos gRPC providers register again only on a timer, as nacos-sdk-python 3 does.
+    pub(crate) has_redo_timer: bool,
+    /// Whether the account of the Eureka consumers sees only some services. Only with `has_auth`.
+    pub(crate) has_scoped_pollers: bool,
 }
 
 /// The permissions of the hostile account, which is always an operator of its sandbox.
@@ -116,12 +120,16 @@ impl Plan {
             max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
             second_fault: one_in(4).then(|| pick(&second_faults)),
             hostile: None,
+            has_redo_timer: false,
+            has_scoped_pollers: false,
         };
         plan.hostile = (plan.has_auth && one_in(2)).then(|| HostileAccount {
             shares_namespace: one_in(2),
             views_development: one_in(3),
             can_fill_state: one_in(2),
         });
+        plan.has_redo_timer = one_in(4);
+        plan.has_scoped_pollers = plan.has_auth && one_in(2);
         plan
     }
 

@@ -45,6 +45,11 @@ pub(crate) trait Registrar {
     /// Returns `None` if the client has to register again.
     async fn heartbeat(&mut self, registration: &Registration) -> Reply<Option<Contact>>;
     async fn deregister(&mut self, registration: &Registration) -> Reply<Contact>;
+    /// Reaches a member without registering, over a new connection if necessary. `None` if the protocol has no such
+    /// request, or if it fails.
+    async fn ping(&mut self) -> Option<Contact> {
+        None
+    }
     /// Completes when the client has lost its connection and does not wait for the next heartbeat.
     async fn disconnected(&mut self) {
         std::future::pending().await

@@ -240,6 +240,11 @@ impl Registrar for NacosGrpcClient {
         self.change_instance("deregisterInstance", registration).await
     }
 
+    async fn ping(&mut self) -> Option<Contact> {
+        self.call("HealthCheckRequest", json!({})).await.ok()?;
+        Some(self.contact())
+    }
+
     async fn disconnected(&mut self) {
         if let Some(connection) = &mut self.connection {
             while connection.pushes.recv().await.is_some() {}

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{PASSWORD, Port, Site};
 use crate::clients::http::{HttpClient, request};
 use crate::clients::{Reply, text};
-use crate::model::names::{CLASSIFIED, DEPLOYER, HOSTILE_USER, INTERFACE, SANDBOX, Team, VAULT};
+use crate::model::names::{CLASSIFIED, DEPLOYER, HOSTILE_USER, INTERFACE, SANDBOX, Service, Team, VAULT};
 use crate::os::script::{execute, wait, wait_for};
 use crate::plan::HostileAccount;
 
@@ -58,6 +58,14 @@ async fn create_teams(site: Rc<Site>) -> Reply<()> {
         }
         console.http.route.team = team;
         console.publish(0, Some(0)).await?;
+    }
+    if site.plan.has_scoped_pollers {
+        for name in Service::ALL.into_iter().filter_map(Service::scoped_user) {
+            let namespace = Team::Production.namespace();
+            let scopes = [format!("namespace:{namespace}"), format!("service:{name}*")];
+            let user = json!({"name": name, "password": PASSWORD, "role": "client", "scopes": scopes});
+            console.http.send_json("POST", "/v1/users", user).await?;
+        }
     }
     if let Some(hostile) = site.plan.hostile {
         create_hostile_account(&mut console.http, hostile).await?;

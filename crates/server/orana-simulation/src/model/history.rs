@@ -60,6 +60,8 @@ pub(crate) struct Provider {
     pub(crate) heartbeats: Vec<Contact>,
     /// When it has given up the connection or the session that owned its registration.
     pub(crate) lease_losses: Vec<Time>,
+    /// Whether its registration still belongs to an earlier connection, because its redo timer has not fired yet.
+    pub(crate) is_awaiting_redo: bool,
     /// Until when a request that it has given up on may still take effect.
     pub(crate) in_doubt_until: Time,
     /// When it was killed, or began to deregister.

@@ -35,6 +35,7 @@ impl Provider {
             registrations: Vec::new(),
             heartbeats: Vec::new(),
             lease_losses: Vec::new(),
+            is_awaiting_redo: false,
             in_doubt_until: Time::ZERO,
             stopped: None,
             deregistered: None,
@@ -74,6 +75,7 @@ impl History {
         }
         let exited = provider.exited.unwrap_or(Time::MAX);
         let lease = match provider.protocol {
+            Protocol::NacosGrpc if provider.is_awaiting_redo => CONNECTION_LEASE,
             Protocol::NacosGrpc if faults.is_calm(exited) && faults.is_calm(exited.saturating_add(EXPIRY_DELAY)) => {
                 return exited.saturating_add(self.balancer_detection_delay(provider, exited));
             }
@@ -100,6 +102,21 @@ impl History {
             ..=1 if !witnesses.is_empty() => LONE_CONNECTION_GRACE,
             _ => CONNECTION_LEASE,
         }
+    }
+
+    /// Whether a provider that has reconnected, but not yet registered again, can rely on its earlier registration.
+    pub(crate) fn keeps_registration(&self, provider: &Provider, at: Time) -> bool {
+        let Some(registered) = provider.registrations.last() else {
+            return false;
+        };
+        // A registration during a disturbance may be provisional.
+        self.disturbances.is_calm(registered.at)
+            && !self.disturbances.overlaps(Fault::Restore, registered.at..at)
+            && provider.lease_losses.iter().all(|lost| *lost < registered.at)
+            && provider
+                .heartbeats
+                .last()
+                .is_some_and(|last| at - last.at <= MAX_SILENCE)
     }
 
     pub(crate) fn may_be_registered(&self, instance: InstanceId, window: &ReadWindow) -> bool {

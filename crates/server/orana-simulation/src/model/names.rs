@@ -139,6 +139,15 @@ impl Service {
         }
     }
 
+    /// The account that sees no other service, if Eureka clients can poll for this one.
+    pub(crate) fn scoped_user(self) -> Option<&'static str> {
+        match self {
+            Service::Shop => Some("shop"),
+            Service::Pay => Some("pay"),
+            _ => None,
+        }
+    }
+
     pub(crate) fn console_name(self) -> String {
         match self.dubbo_group() {
             Some(group) => format!("{group}/{INTERFACE}:1.0"),

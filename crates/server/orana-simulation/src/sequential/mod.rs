@@ -23,7 +23,7 @@ use anyhow::{Context, Result};
 use tokio::time::sleep;
 
 use self::driver::OperationDriver;
-use self::model::{Model, Operation};
+use self::model::{Client, Model, Operation};
 use self::names::InstanceHost;
 use self::requests::Requests;
 use self::restarts::Restarts;
@@ -44,6 +44,8 @@ const STEPS: usize = 100;
 /// Usually long enough for all members to apply a write, so that the first comparison succeeds.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long after a restart the members may lack a stable quorum, and so expect a disconnected client to return.
+const UNSTABLE_TIME: Duration = Duration::from_secs(5);
 
 /// Runs a world until its last operation, or until a view differs from the model.
 pub(crate) fn run() -> Result<()> {
@@ -87,17 +89,22 @@ async fn operate(site: Rc<Site>, restarts: Restarts) -> Result<()> {
     let host = InstanceHost::draw();
     let mut driver = OperationDriver::connect(site.operator_route(Team::Production), host, restarts).await?;
     let mut model = Model::after_setup();
+    let mut stable_from = now();
     for step in 1..=STEPS {
         let operation = generator::next_operation(&model, step, now());
         note(Topic::Cluster, format!("step {step}: {operation:?}"));
         let place = || format!("step {step}: {operation:?}");
         driver.perform(operation, &model).await.with_context(place)?;
         model.apply(operation, now());
+        let limit = time_limit(operation, &site, now() >= stable_from);
+        if matches!(operation, Operation::Restart) {
+            stable_from = now() + UNSTABLE_TIME;
+        }
         sleep(SETTLE_TIME).await;
         // Reading all views is most of the cost of this world.
         let checks_all = step == STEPS || matches!(operation, Operation::Restart);
         for member in sample(&site.member_hosts(), if checks_all { u64::MAX } else { 1 }) {
-            wait_for_agreement(&site, member, &model, time_limit(operation, &site))
+            wait_for_agreement(&site, member, &model, limit)
                 .await
                 .with_context(|| format!("at member {member}"))
                 .with_context(place)?;
@@ -108,10 +115,11 @@ async fn operate(site: Rc<Site>, restarts: Restarts) -> Result<()> {
 }
 
 /// How long a member may take to show the result of an operation.
-fn time_limit(operation: Operation, site: &Site) -> Duration {
+fn time_limit(operation: Operation, site: &Site, has_stable_quorum: bool) -> Duration {
     match operation {
         // It may have been the last connection through the balancer, which then seems to have restarted.
         Operation::EndClient(_) if site.has_balancer() => PROPAGATION + CONNECTION_LEASE,
+        Operation::EndClient(Client::NacosGrpc(_)) if !has_stable_quorum => PROPAGATION + CONNECTION_LEASE,
         Operation::Expire { .. } | Operation::EndClient(_) => PROPAGATION + SELF_PRESERVATION,
         Operation::Restart => RECOVERY,
         _ => PROPAGATION,

@@ -14,7 +14,10 @@ use crate::model::names::{Protocol, Service, Topic};
 use crate::os::process::Process;
 use crate::timeline::note;
 
-pub(crate) fn start(site: &Site, service: Service, protocol: Protocol, route: Route) -> Process {
+pub(crate) fn start(site: &Site, service: Service, protocol: Protocol, mut route: Route) -> Process {
+    if protocol == Protocol::Eureka && site.plan.has_scoped_pollers {
+        route.user = service.scoped_user();
+    }
     let host = site.new_client_host();
     let consumer = Consumer {
         host: host.ip,

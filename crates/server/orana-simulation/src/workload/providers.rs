@@ -30,6 +30,8 @@ use crate::timeline::note;
 
 const DEREGISTRATION_ATTEMPTS: usize = 3;
 const BAD_REQUEST: i64 = 400;
+/// The period of `AbstractRedoService` in nacos-sdk-python 3.
+const REDO_INTERVAL: Duration = Duration::from_secs(30);
 
 struct ProviderProcess {
     /// Its place in the history.
@@ -37,6 +39,7 @@ struct ProviderProcess {
     instance: InstanceId,
     protocol: Protocol,
     registration: Registration,
+    has_redo_timer: bool,
     is_terminating: Rc<Cell<bool>>,
 }
 
@@ -101,6 +104,7 @@ fn start_provider(site: &Rc<Site>, service: Service, slot: Slot, end: Time) {
             instance,
             protocol,
             registration,
+            has_redo_timer: site.plan.has_redo_timer && protocol == Protocol::NacosGrpc,
             is_terminating: Rc::default(),
         };
         script::spawn(supervise(site.clone(), provider, end));
@@ -169,7 +173,11 @@ impl ProviderProcess {
             if let Ok(contact) = self.write("registers", client.register(&self.registration)).await {
                 self.record(|provider| provider.registrations.push(contact));
                 self.record(|provider| provider.heartbeats.push(contact));
+                self.record(|provider| provider.is_awaiting_redo = false);
                 self.send_heartbeats(&mut client).await;
+                if self.has_redo_timer {
+                    self.wait_for_redo(&mut client).await;
+                }
             }
         }
         self.record(|provider| provider.stopped = Some(now()));
@@ -218,6 +226,22 @@ impl ProviderProcess {
                 Ok(None) => return note(self.topic(), self.describe("has to register again")),
                 Err(failure) => record_failure(self.topic(), &self.describe("sends a heartbeat"), &failure),
             }
+        }
+    }
+
+    /// Reconnects at once, but returns only when the timer fires or the process terminates.
+    async fn wait_for_redo(&self, client: &mut impl Registrar) {
+        let redo_at = now() + REDO_INTERVAL / pick(&[1, 1, 2, 10]);
+        while now() < redo_at && !self.is_terminating.get() {
+            self.record(|provider| provider.is_awaiting_redo = true);
+            let Some(contact) = client.ping().await else {
+                back_off().await;
+                continue;
+            };
+            if with_history(|history| history.keeps_registration(&history.providers[self.index], contact.at)) {
+                self.record(|provider| provider.heartbeats.push(contact));
+            }
+            sleep(HEARTBEAT_INTERVAL.min(redo_at.saturating_sub(now()))).await;
         }
     }
 
