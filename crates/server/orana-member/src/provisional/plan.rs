@@ -110,6 +110,8 @@ impl Overlay {
                 steps.push(step(kind));
             }
         }
+        // A client that has moved has a registration for each connection, and the log should have its current one last.
+        steps.sort_by_key(|step| (!matches!(step.kind, StepKind::Grant(_)), step.at));
         // This comes after the registrations, so that ending a lease does not remove what its client has replaced.
         steps.append(&mut endings);
         steps.retain(is_current);

@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 
 use orana_core::Timestamp;
-use orana_state::{Command, CommandAction, CommandOutcome, Zxid};
+use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State, Zxid};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::overlay::{Subject, is_ending};
+use super::overlay::{Overlay, Subject, is_ending};
 
 /// At least this many subjects are remembered, and at most twice as many.
 const GENERATION_SIZE: usize = 100_000;
@@ -92,6 +92,29 @@ impl RecentActions {
     pub(super) fn last(&self, subject: &Subject) -> Option<ClientAction> {
         let hash = self.hasher.hash_one(subject);
         self.generations.lock().get(hash)
+    }
+
+    /// The shared leases that registered the name of `key` before its own lease did. `state` is the fork of `overlay`,
+    /// if there is one.
+    ///
+    /// The order in the state is not enough, because an earlier request can arrive later: from another minority, or
+    /// after it has waited for quorum.
+    pub(super) fn earlier_leases(
+        &self,
+        key: &RegistrationKey,
+        state: &State,
+        overlay: Option<&Overlay>,
+    ) -> Vec<LeaseId> {
+        let requested_at = |client: Option<LeaseId>| {
+            let subject = Subject::Registration(RegistrationKey { client, ..key.clone() });
+            let logged_at = self.last(&subject).map(|action| action.at);
+            logged_at.max(overlay.and_then(|overlay| overlay.changed_at(&subject)))
+        };
+        let own_time = requested_at(key.client);
+        let mut oldest_first = state.registrations_like(key).into_iter().map(|other| other.client);
+        let mut earlier = Vec::from_iter(oldest_first.by_ref().take_while(|client| *client != key.client));
+        earlier.extend(oldest_first.filter(|client| requested_at(*client).is_some_and(|at| Some(at) < own_time)));
+        earlier.into_iter().flatten().collect()
     }
 }
 

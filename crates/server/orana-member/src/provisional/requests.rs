@@ -65,6 +65,14 @@ impl MemberHandle {
         })
     }
 
+    /// The shared leases that registered the name of `key` before its own lease did.
+    pub fn earlier_leases(&self, key: &RegistrationKey) -> Vec<LeaseId> {
+        let actions = &self.local.replica.recent_actions;
+        let in_fork = |overlay: &Overlay| actions.earlier_leases(key, &overlay.state, Some(overlay));
+        let provisional = self.local.provisional.read(in_fork);
+        provisional.unwrap_or_else(|| self.read(|state| actions.earlier_leases(key, state, None)))
+    }
+
     /// Whether [`MemberHandle::read_instances`] reads a fork.
     pub fn is_provisional(&self) -> bool {
         self.local.provisional.has_overlay()

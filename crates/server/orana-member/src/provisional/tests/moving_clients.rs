@@ -122,3 +122,67 @@ fn a_new_fork_does_not_list_again_what_has_renewed_nowhere() {
     assert_eq!(listed(&overlay.state), ["new:2", "old:3"]);
     assert_eq!(overlay.unresponsive_leases(&overlay.base).len(), 2);
 }
+
+fn connection_key(lease: LeaseId) -> RegistrationKey {
+    RegistrationKey {
+        client: Some(lease),
+        ..key(1)
+    }
+}
+
+/// The commands with which a new connection registers the instance of its client.
+fn connect(lease: LeaseId, at: Timestamp) -> [Command; 2] {
+    let grant = CommandAction::GrantWithId {
+        lease,
+        period_ms: PERIOD_MS as u32,
+        secret: [1; 16],
+    };
+    let registration = CommandAction::Register(Registration {
+        key: connection_key(lease),
+        kind: InstanceKind::Plain,
+        record: InstanceRecord::new("new", 1, Default::default()).encode(),
+        owner: RegistrationOwner::Lease(lease),
+    });
+    [grant, registration].map(|action| Command::of_server(action).with_client_time(at))
+}
+
+#[test]
+fn an_abandoned_connection_at_another_minority_stays_the_earlier_one() {
+    for lease_ids in [[100, 200], [200, 100]] {
+        let [abandoned, current] = lease_ids.map(LeaseId::drawn);
+        let mut quorum = Quorum::default();
+        let mut first = quorum.isolate();
+        let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+        for command in connect(abandoned, CUT) {
+            first.write(&command, CUT, &[]);
+        }
+        for command in connect(current, after_cut(1)) {
+            second.write(&command, after_cut(1), &[]);
+        }
+        let own = connection_key(current);
+
+        second.receive_update(first.update_after(Cursor::default()), &quorum.actions, &[]);
+        assert_eq!(
+            quorum.actions.earlier_leases(&own, &second.state, Some(&second)),
+            [abandoned]
+        );
+
+        quorum.merge(&second, after_cut(100));
+        // A member that learns of the merge from a snapshot has only the order in the state.
+        quorum.actions.clear();
+        assert_eq!(quorum.actions.earlier_leases(&own, &quorum.state, None), [abandoned]);
+    }
+}
+
+#[test]
+fn a_registration_that_arrives_later_is_earlier_only_if_it_was_requested_earlier() {
+    let [own, other] = [100, 200].map(LeaseId::drawn);
+    for (requested_at, expected) in [(CUT, vec![other]), (after_cut(2), vec![])] {
+        let mut quorum = Quorum::default();
+        for command in [connect(own, after_cut(1)), connect(other, requested_at)].concat() {
+            quorum.apply(&command, after_cut(100));
+        }
+        let earlier = quorum.actions.earlier_leases(&connection_key(own), &quorum.state, None);
+        assert_eq!(earlier, expected, "requested at {requested_at}");
+    }
+}

@@ -55,12 +55,9 @@ impl NamingService {
             let holders = self.catalog.find_holders(caller, &request).await?;
             return Ok(holders.iter().filter_map(Holder::nacos_connection).collect());
         }
-        let mut earlier = BTreeSet::new();
-        for own in &request.expected_keys {
-            let oldest_first = self.catalog.registrations_like(own).into_iter();
-            earlier.extend(oldest_first.take_while(|key| key != own).filter_map(|key| key.client));
-        }
-        Ok(earlier)
+        let member = self.catalog.member();
+        let own_keys = request.expected_keys.iter();
+        Ok(own_keys.flat_map(|own| member.earlier_leases(own)).collect())
     }
 
     /// What the connection with this lease has registered for a service.
