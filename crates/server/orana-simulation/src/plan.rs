@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::model::disturbances::Fault;
 use crate::model::names::{Protocol, Service, SiteId, Team};
-use crate::os::random::{one_in, pick, random, sample};
+use crate::os::random::{independently, one_in, pick, random, sample};
 
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -128,8 +128,11 @@ impl Plan {
             views_development: one_in(3),
             can_fill_state: one_in(2),
         });
-        plan.has_redo_timer = one_in(4);
-        plan.has_scoped_pollers = plan.has_auth && one_in(2);
+        // Add new choices at the end of this block. The seeds of some planted bugs take long to find.
+        independently(|| {
+            plan.has_redo_timer = one_in(4);
+            plan.has_scoped_pollers = plan.has_auth && one_in(2);
+        });
         plan
     }
 

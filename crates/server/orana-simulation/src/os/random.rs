@@ -53,6 +53,11 @@ pub(crate) fn set_seed(seed: u64) {
     ENTROPY.set(RandomStream::fork());
 }
 
+/// Makes choices without advancing the current stream, so that adding them leaves the rest of a recorded seed as it was.
+pub(crate) fn independently<T>(choose: impl FnOnce() -> T) -> T {
+    RandomStream(!CURRENT.get().0).enter(choose)
+}
+
 fn next(stream: &Cell<RandomStream>) -> u64 {
     let state = stream.get().0.wrapping_add(0x9e37_79b9_7f4a_7c15);
     stream.set(RandomStream(state));
