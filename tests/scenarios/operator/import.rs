@@ -24,7 +24,7 @@ use orana_tests::{
 use orana_wire::eureka::{InstanceInfo, InstancePort, InstanceStatus};
 use orana_wire::zookeeper::{
     Acl, ClientRequest, MultiOp, OpCode, ServerReply,
-    request::{AuthRequest, CreateRequest},
+    request::{AuthRequest, CreateRequest, SetAclRequest},
 };
 
 /// Time in which a change must arrive.
@@ -354,12 +354,12 @@ fn a_node_is_still_followed_after_a_lost_connection() {
 }
 
 #[tier(basic)]
-fn a_provider_that_stops_while_the_import_is_disconnected_loses_its_copy() {
+fn only_providers_that_stop_while_the_import_is_disconnected_lose_their_copies() {
     run_scenario("import-missed-removal", 0, |scenario| {
         let old = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
         let orana = scenario.start_server(ServerSetup::new(ServerProduct::Orana))?;
         let (directory, _) = provider(0);
-        let names = [0, 1, 2].map(|number| provider(number).1);
+        let names = [0, 1, 2, 3].map(|number| provider(number).1);
         let paths = names.each_ref().map(|name| format!("{directory}/{name}"));
         TreeClient::new(old.address())?.put(&directory, "")?;
         let mut session = RawClient::connect(old.port(), SESSION_TIMEOUT_MS)?;
@@ -377,9 +377,21 @@ fn a_provider_that_stops_while_the_import_is_disconnected_loses_its_copy() {
         let count_retries = || anyhow::Ok(std::fs::read_to_string(&log)?.matches("connecting again").count());
 
         let tree = TreeClient::new(orana.address())?;
-        for (stopped, proxy) in [to_source, to_api].iter().enumerate() {
+        let (all_permissions, all_but_read) = (31, 30);
+        let outages = [
+            (&to_source, all_permissions),
+            (&to_api, all_permissions),
+            (&to_source, all_but_read),
+        ];
+        for (stopped, (proxy, permissions)) in outages.into_iter().enumerate() {
             let retries = count_retries()?;
             proxy.cut();
+            let set_permissions = ClientRequest::SetAcl(SetAclRequest {
+                path: Some(directory.as_str().into()),
+                acl: Some(vec![Acl::new(permissions, "world", "anyone")]),
+                version: -1,
+            });
+            ensure!(session.call(&set_permissions)?.is_ok());
             ensure!(session.call(&requests::delete(&paths[stopped]))?.is_ok());
             eventually(2 * CHANGE_TIMEOUT, || {
                 ensure!(count_retries()? > retries, "the import has not noticed the outage");

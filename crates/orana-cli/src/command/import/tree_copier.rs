@@ -38,8 +38,8 @@ pub(super) struct TreeCopier<'a> {
     pub(super) live: LiveCopies,
     pub(super) stats: StatCopier,
     pub(super) clients: OldClients,
-    /// The ephemeral nodes whose copies are removed when the current copy ends, unless it finds them again. They stay
-    /// here until the server has confirmed that, so a copy that fails loses no removal.
+    /// The ephemeral nodes whose copies are removed when the current copy ends, unless they still exist. They stay
+    /// here until the server has confirmed the removal, so a copy that fails loses none.
     pub(super) stale_ephemerals: HashSet<String>,
     pub(super) stateful_clients: StatefulClients,
     pub(super) report: ImportReport,
@@ -222,7 +222,6 @@ impl TreeCopier<'_> {
             self.live.flush(self.server, &mut self.report).await?;
             self.remove_stale_copies().await?;
         }
-        self.stale_ephemerals.clear();
         self.is_copying = false;
         Ok(())
     }
@@ -235,7 +234,8 @@ impl TreeCopier<'_> {
     }
 
     async fn remove_stale_copies(&mut self) -> Result<(), CommandError> {
-        for path in &self.stale_ephemerals {
+        let deleted = self.find_deleted_ephemerals().await?;
+        for path in &deleted {
             // Only the path matters, but outside Dubbo's directories the data must look like an instance.
             let copy = RegistrationCopy::ZooKeeper {
                 path: path.clone(),
@@ -243,7 +243,30 @@ impl TreeCopier<'_> {
             };
             self.live.remove(self.server, copy, &mut self.report).await?;
         }
-        self.live.flush(self.server, &mut self.report).await
+        self.live.flush(self.server, &mut self.report).await?;
+        self.stale_ephemerals.retain(|path| !deleted.contains(path));
+        Ok(())
+    }
+
+    /// Asks the source about each stale node, because a copy also misses the nodes below a directory that it cannot
+    /// read or write. Those remain stale, so they are checked again after the next copy.
+    async fn find_deleted_ephemerals(&self) -> Result<HashSet<String>, CommandError> {
+        let stale = Vec::from_iter(&self.stale_ephemerals);
+        let mut deleted = HashSet::new();
+        for paths in stale.chunks(BATCH_NODES) {
+            let requests = paths.iter().map(|path| ClientRequest::Exists(read(path, false)));
+            let replies = self.source.exchange(&requests.collect::<Vec<_>>()).await?;
+            for (&path, reply) in paths.iter().zip(&replies) {
+                let is_deleted = match reply.result() {
+                    Ok(ServerReply::Stat(stat)) => !is_ephemeral(&stat),
+                    other => matches!(other, Err(ReplyError::NoNode)),
+                };
+                if is_deleted {
+                    deleted.insert(path.clone());
+                }
+            }
+        }
+        Ok(deleted)
     }
 
     /// Reads everything but the data, whose size is known afterwards.
