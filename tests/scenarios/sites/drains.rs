@@ -106,7 +106,7 @@ fn add_token(site: &TestSite, token: Value) -> Result<AdminClient> {
 }
 
 #[tier(basic)]
-fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
+fn a_drain_waits_for_the_consumers_of_other_sites() {
     run_scenario("sites-drain-wait", 0, |scenario| {
         let east = start_site(scenario, "east", 3)?;
         let west = start_site(scenario, "west", 1)?;
@@ -129,9 +129,9 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
         let status = wait_for_drain(&east, IN_EAST, |status| {
             has_follower(status, "north", FollowerDrainState::Notified) && !status.consumers.missing.is_empty()
         })?;
-        // The consumer in `north` has never had the address.
+        // The consumer in `north` has never had the address, so it need not read its list again.
         ensure!(
-            status.state == DrainState::Notifying && status.consumers.total == 1,
+            status.state == DrainState::Notifying && status.consumers.missing.len() == 1,
             "{status:?}"
         );
         ensure!(status.consumers.missing[0].site.as_deref() == Some("west"));
@@ -151,7 +151,7 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
         for ports in &east.cluster.ports {
             let member = AdminClient::new(ports.http).with_bearer(&json!(east.admin_token));
             let status = member.get(&format!("drains/{IN_EAST}?wait=30s"))?;
-            ensure_fields(&status, json!({"safe": true, "consumers": {"total": 1, "notified": 1}}))?;
+            ensure_fields(&status, json!({"safe": true, "consumers": {"total": 2, "notified": 2}}))?;
         }
 
         // No site takes over, and `west` has relied on the last one.
@@ -168,6 +168,30 @@ fn a_drain_waits_for_the_consumers_of_the_sites_that_have_shown_the_instance() {
             ensure!(followers(&east)? == ["west"]);
             Ok(())
         })
+    });
+}
+
+/// The leader cannot tell a dead member from an isolated one, which may fail over to the drained instance.
+#[tier(basic)]
+fn a_follower_with_local_providers_does_not_confirm_for_an_unreachable_member() {
+    run_scenario("sites-drain-hidden-copy", 0, |scenario| {
+        let east = start_site(scenario, "east", 1)?;
+        let mut west = start_site(scenario, "west", 3)?;
+        register_providers(&east, &[(IN_EAST, "application=stock")])?;
+        register_providers(&west, &[(IN_WEST, "application=stock")])?;
+        let _link = follow(&west, &east, AddSite::default())?;
+        let mut consumer = RawClient::connect(west.ports().zookeeper, 40_000)?;
+        subscribe(&mut consumer)?;
+        keep_alive(consumer);
+
+        west.cluster.members.kill(&[2])?;
+        east.command(&format!("drain {IN_EAST} --force"))?;
+        let status = wait_for_drain(&east, IN_EAST, |status| status.consumers.notified == 1)?;
+        ensure!(
+            has_follower(&status, "west", FollowerDrainState::Notifying),
+            "{status:?}"
+        );
+        Ok(())
     });
 }
 

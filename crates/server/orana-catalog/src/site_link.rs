@@ -89,11 +89,6 @@ impl LinkRecord {
         }))
     }
 
-    /// When a link was first added.
-    pub fn added_at(state: &State, name: &str) -> Option<Timestamp> {
-        state.record(Area::SiteLinks, &[name]).map(|record| record.created_at)
-    }
-
     /// The write that stores this link.
     pub fn save(&self) -> RecordWrite {
         self.put(&[&self.name])

@@ -75,7 +75,6 @@ impl Operations {
                 tracing::warn!(%error, "cannot write call statistics");
             }
             self.forget_abandoned_followers(now);
-            self.shown_copies.prune(now);
             if is_in_charge {
                 self.remove_old_records(now);
                 if let Err(error) = self.remove_ended_mutes(now).await {

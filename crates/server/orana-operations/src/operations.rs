@@ -18,7 +18,7 @@ use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::drains::{Deregistrations, DrainObservations, FollowerContacts, ShownCopies};
+use crate::drains::{Deregistrations, DrainObservations, FollowerContacts};
 use crate::events::{DeliveryLog, EventLog, MemberLog, Standing};
 use crate::governance::{ConfigTableCache, RuleCache};
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
@@ -89,7 +89,6 @@ pub struct Operations {
     pub(crate) drains: DrainObservations,
     pub(crate) deregistrations: Arc<Deregistrations>,
     pub(crate) followers: FollowerContacts,
-    pub(crate) shown_copies: Arc<ShownCopies>,
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
     pub(crate) rules: RuleCache,
@@ -125,7 +124,6 @@ impl Operations {
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),
             followers: FollowerContacts::default(),
-            shown_copies: Arc::new(ShownCopies::new(wall_time())),
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
             rules: RuleCache::default(),
@@ -143,7 +141,6 @@ impl Operations {
         operations.member.set_query_handler(members::TOPIC, handler);
         operations.member.add_instance_observer(operations.event_log.clone());
         operations.member.add_instance_observer(operations.deliveries.clone());
-        operations.member.add_instance_observer(operations.shown_copies.clone());
         operations
             .member
             .add_instance_observer(operations.deregistrations.clone());

@@ -17,7 +17,6 @@ mod process_exit;
 mod progress;
 mod record;
 mod reporter;
-mod shown_copies;
 mod target;
 mod whole_site;
 
@@ -50,7 +49,6 @@ pub(crate) use followers::FollowerContacts;
 pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
-pub(crate) use shown_copies::ShownCopies;
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -58,26 +58,18 @@ struct DrainReporter {
     contact: Option<SiteContact>,
 }
 
-/// Those of the `drained` directories in which a consumer may have had an instance of the site. `recent` has the
-/// directories whose copies have lately changed. For both, `None` stands for all.
-fn exposed_directories(
-    state: &State,
-    site: &str,
-    drained: Option<&BTreeSet<ServiceDirectory>>,
-    recent: Option<BTreeSet<ServiceDirectory>>,
-) -> Vec<ServiceDirectory> {
-    let link = LinkRecord::lease(state, site);
-    let mut exposed = recent.unwrap_or_else(|| BTreeSet::from_iter(state.service_directories()));
-    for directory in state.directories_with_site_copies() {
-        let is_shown = state
-            .site_copies(&directory)
-            .any(|copy| copy.is_shown && copy.registration.lease == link);
-        if is_shown {
-            exposed.insert(directory);
-        }
-    }
-    exposed.retain(|one| drain::applies_to(&one.path) && drained.is_none_or(|drained| drained.contains(one)));
-    Vec::from_iter(exposed)
+/// Those of the `drained` directories (`None` for all) in which a consumer may have had an instance of the other site.
+///
+/// It does not matter whether the leader has ever shown a copy there, because a member without quorum fails over to
+/// its own copies, and does not learn of the drain. A directory that does not exist can be left out, because an empty
+/// service is kept while it has subscribers.
+fn exposed_directories(state: &State, drained: Option<&BTreeSet<ServiceDirectory>>) -> Vec<ServiceDirectory> {
+    let mut exposed = match drained {
+        Some(drained) => drained.iter().cloned().collect(),
+        None => state.service_directories(),
+    };
+    exposed.retain(|directory| drain::applies_to(&directory.path) && state.directory_changed(directory).is_some());
+    exposed
 }
 
 /// A stream reports the revision of its list, which stays old if the drain has not changed that list.
@@ -246,11 +238,9 @@ impl DrainReporter {
                 continue;
             }
             let state = operations.member.clone_state();
-            let linked_at = LinkRecord::added_at(&state, &self.site).unwrap_or_default();
-            let recent = operations.shown_copies.recent(linked_at, wall_time());
             drain.arrived = Some(DrainRecord {
                 created: local,
-                directories: exposed_directories(&state, &self.site, drain.directories.as_ref(), recent),
+                directories: exposed_directories(&state, drain.directories.as_ref()),
                 ..DrainRecord::default()
             });
         }
