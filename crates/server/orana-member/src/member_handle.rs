@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use orana_core::Timestamp;
 use orana_core::registry::NO_QUORUM_SUFFIX;
 use orana_state::{Command, CommandOutcome, InstanceObserver, LeaseId, State, StateStats};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
@@ -256,6 +256,11 @@ impl MemberHandle {
     /// just after a start with a clock that may be wrong.
     pub fn expiry_time(&self) -> Timestamp {
         self.local.expiry_time()
+    }
+
+    /// Signals each backward correction of [`wall_time`](crate::wall_time).
+    pub fn time_setbacks(&self) -> watch::Receiver<()> {
+        self.local.replica.time_setbacks.subscribe()
     }
 
     /// How much longer this member's clients may be reconnecting or between polls, during which no member knows their

@@ -95,6 +95,8 @@ pub(crate) struct Replica {
     pub(crate) watches: Arc<WatchRegistry>,
     pub(crate) lease_deadlines: LeaseDeadlines,
     pub(crate) recent_actions: RecentActions,
+    /// Signals that the wall time was corrected backward.
+    pub(crate) time_setbacks: watch::Sender<()>,
     pub(crate) checkpoints: Arc<Checkpoints>,
     /// When a snapshot has last replaced the state, which disconnects all clients.
     pub(crate) replaced_at: Mutex<Option<Instant>>,
@@ -144,6 +146,7 @@ impl Replica {
             applying: None,
             state: RwLock::new(state),
             recent_actions: RecentActions::default(),
+            time_setbacks: watch::Sender::new(()),
             checkpoints: Arc::default(),
             replaced_at: Mutex::default(),
             instance_observers: Default::default(),

@@ -156,6 +156,9 @@ impl HealthMonitor {
                 "adopting the time on which the system clocks of a quorum agree"
             );
             step_wall_time(step_ms);
+            if step_ms < 0 {
+                self.proposer.replica().time_setbacks.send_replace(());
+            }
         }
         readings.skew()
     }

@@ -65,6 +65,10 @@ impl Cursor {
         }
     }
 
+    pub(super) fn forget_content(&mut self) {
+        self.content = None;
+    }
+
     pub(super) fn note_queued(&mut self, now: Timestamp) {
         self.pending_since.get_or_insert(now);
         self.stage = Stage::Queued;

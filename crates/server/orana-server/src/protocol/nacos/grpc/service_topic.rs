@@ -93,6 +93,15 @@ impl ServiceTopic {
         state.subscribers.len()
     }
 
+    /// Treats all subscribers as newcomers, so that they get the next list even if it has not changed.
+    pub(super) fn reset_subscribers(&self) {
+        let mut state = self.state.lock();
+        for subscriber in state.subscribers.values_mut() {
+            subscriber.cursor.forget_content();
+        }
+        state.newcomers = state.subscribers.keys().copied().collect();
+    }
+
     /// The subscribers that were added since the last call.
     pub(super) fn take_newcomers(&self) -> Vec<u64> {
         std::mem::take(&mut self.state.lock().newcomers)

@@ -48,9 +48,16 @@ impl TopicPublisher {
 
     /// Runs until it is dropped.
     pub(super) async fn run(mut self) {
+        let mut time_setbacks = self.catalog.member().time_setbacks();
         loop {
             let has_changed = tokio::select! {
                 biased;
+                // The Java client stores a list with an older timestamp, but does not pass it to the application. Repeat
+                // the current list, so that the one it skips is not the next change.
+                Ok(()) = time_setbacks.changed() => {
+                    self.topic.reset_subscribers();
+                    false
+                }
                 () = self.changes.changed() => true,
                 () = self.topic.has_newcomers.notified() => false,
                 () = sleep_until(self.empty_list_from), if !self.newcomers.is_empty() => false,
