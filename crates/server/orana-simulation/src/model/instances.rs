@@ -21,6 +21,8 @@ pub(crate) const CONNECTION_LEASE: Duration = Duration::from_secs(40);
 const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
 /// For an election, and for the next check of the deadlines.
 const EXPIRY_DELAY: Duration = Duration::from_secs(5);
+/// Leases stay paused for this long after an overload.
+const OVERLOAD_AFTERMATH: Duration = Duration::from_secs(8);
 /// A client that has not had a response for longer does not count as reaching a member.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 /// An operator's override ends this long after the last registration of its instance.
@@ -82,7 +84,12 @@ impl History {
             Protocol::NacosGrpc => CONNECTION_LEASE,
             _ => LEASE,
         };
-        faults.after_quiet(exited, lease + SELF_PRESERVATION + EXPIRY_DELAY)
+        let expiry = lease + SELF_PRESERVATION + EXPIRY_DELAY;
+        let deadline = faults.after_quiet(exited, expiry);
+        if faults.overlaps(Fault::Pause, exited.saturating_sub(OVERLOAD_AFTERMATH)..deadline) {
+            return faults.after_quiet(exited, OVERLOAD_AFTERMATH + expiry);
+        }
+        deadline
     }
 
     /// A member can tell a crash from a restart of the load balancer only if another connection stays open.
@@ -149,7 +156,13 @@ impl History {
     pub(crate) fn is_in_service(&self, instance: InstanceId, window: &ReadWindow) -> Option<bool> {
         let overrides = self.overrides.get(&instance)?;
         let mut stops = self.providers_of(instance).filter_map(|provider| provider.stopped);
-        let may_have_ended = stops.any(|stopped| stopped + OVERRIDE_RETENTION <= window.at);
+        // A server that starts with its clock ahead must assume that it was down for that long.
+        let retention = if self.has_started_with_wrong_clock(window.at) {
+            Duration::ZERO
+        } else {
+            OVERRIDE_RETENTION
+        };
+        let may_have_ended = stops.any(|stopped| stopped + retention <= window.at);
         let unless_ended = |value: Option<bool>, default| value.filter(|value| !may_have_ended || *value == default);
         let conditions = [
             overrides.is_drained.certain(window).map(|is_drained| !is_drained),

@@ -217,17 +217,20 @@ impl Publisher {
             .zip(self.certain(|config| &config.description));
         let version = self.new_version(false);
         let mut console = self.site.console(id.team);
-        let change = if one_in(2) {
-            record_content(id, version, "the console publishes", console.publish(version, None)).await?
-        } else {
+        let publish = async {
+            if one_in(2) {
+                return record_content(id, version, "the console publishes", console.publish(version, None)).await;
+            }
             let request = record_content(
                 id,
                 version,
                 "the console describes and publishes",
                 console.publish(version, Some(version)),
             );
-            record_write(|history| &mut history.config(id).description, version, request).await?
+            record_write(|history| &mut history.config(id).description, version, request).await
         };
+        // An operator's publish ends a canary release, and an undo does not bring it back.
+        let change = record_write(|history| &mut history.config(id).canary, None, publish).await?;
         let Some((content, description)) = before.filter(|_| one_in(2)) else {
             return Ok(());
         };

@@ -155,9 +155,13 @@ async fn stay_registered(index: usize, registration: Registration, mut client: i
             continue;
         }
         note(TOPIC, "a pod registers".to_owned());
+        let disturbed_since = with_history(|history| Some(history.disturbances.in_progress(now()).first()?.start));
         with_fleet(|fleet| {
             let pod = &mut fleet.pods[index];
-            pod.registered.get_or_insert(now());
+            let may_be_provisional = |at| disturbed_since.is_some_and(|since| since <= at);
+            if pod.registered.is_none_or(may_be_provisional) {
+                pod.registered = Some(now());
+            }
             if let Some(refresh) = pod.refreshes.last_mut() {
                 refresh.end = refresh.end.min(now());
             }
