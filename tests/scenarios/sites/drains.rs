@@ -184,7 +184,7 @@ fn a_follower_with_local_providers_does_not_confirm_for_an_unreachable_member() 
         subscribe(&mut consumer)?;
         keep_alive(consumer);
 
-        west.cluster.members.kill(&[2])?;
+        west.cluster.members.terminate(2)?;
         east.command(&format!("drain {IN_EAST} --force"))?;
         let status = wait_for_drain(&east, IN_EAST, |status| status.consumers.notified == 1)?;
         ensure!(

@@ -27,6 +27,8 @@ pub(super) struct Cursor {
     /// The client has acknowledged a list with all changes up to this revision.
     revision: i64,
     stage: Stage,
+    /// Whether it needs a push even if the content is the same.
+    must_repeat: bool,
     acknowledged_at: Option<Timestamp>,
     /// When the first push after that acknowledgment was queued.
     pending_since: Option<Timestamp>,
@@ -50,9 +52,9 @@ impl Cursor {
         }
     }
 
-    /// Whether the subscriber is ready for a push, and would see a difference.
+    /// Whether the subscriber is ready for a push, and would see a difference or is due for a repeat.
     pub(super) fn needs(&self, latest: ListVersion) -> bool {
-        self.stage == Stage::Idle && self.content != Some(latest.content)
+        self.stage == Stage::Idle && (self.must_repeat || self.content != Some(latest.content))
     }
 
     /// Whether the cursor is still right if the client takes this content from the response to a query.
@@ -65,8 +67,9 @@ impl Cursor {
         }
     }
 
-    pub(super) fn forget_content(&mut self) {
-        self.content = None;
+    /// Asks for one more push, in addition to any that is in flight.
+    pub(super) fn request_repeat(&mut self) {
+        self.must_repeat = true;
     }
 
     pub(super) fn note_queued(&mut self, now: Timestamp) {
@@ -77,6 +80,7 @@ impl Cursor {
     pub(super) fn note_sent(&mut self, version: ListVersion) {
         // From now on, the client can hold either list.
         self.content = None;
+        self.must_repeat = false;
         self.stage = Stage::Sent(version);
     }
 
@@ -124,6 +128,23 @@ mod tests {
         cursor.note_sent(version);
         cursor.note_outcome(true, Timestamp::UNIX_EPOCH);
         cursor
+    }
+
+    #[test]
+    fn a_push_in_flight_does_not_count_as_the_repeat() {
+        let version = ListVersion {
+            content: 1,
+            revision: 1,
+        };
+        let mut cursor = Cursor::default();
+        cursor.note_sent(version);
+        cursor.request_repeat();
+        cursor.note_outcome(true, Timestamp::UNIX_EPOCH);
+        assert!(cursor.needs(version));
+
+        cursor.note_sent(version);
+        cursor.note_outcome(true, Timestamp::UNIX_EPOCH);
+        assert!(!cursor.needs(version));
     }
 
     #[test]

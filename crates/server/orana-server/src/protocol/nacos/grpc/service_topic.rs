@@ -97,7 +97,7 @@ impl ServiceTopic {
     pub(super) fn reset_subscribers(&self) {
         let mut state = self.state.lock();
         for subscriber in state.subscribers.values_mut() {
-            subscriber.cursor.forget_content();
+            subscriber.cursor.request_repeat();
         }
         state.newcomers = state.subscribers.keys().copied().collect();
     }
