@@ -29,6 +29,7 @@ use crate::backend::nacos::connection::{NacosConnection, NacosSessionEnd};
 use crate::backend::nacos::connection_loop::{self, NacosSessionHandler};
 use crate::backend::nacos::error::NacosRequestError;
 use crate::backend::nacos::grpc_client::NacosGrpcClient;
+use crate::backend::nacos::list_order::ListOrder;
 use crate::backend::nacos::naming_client;
 use crate::backend::nacos::settings::NacosSettings;
 use crate::backend::reconnect_loop::{ResponseSender, SessionHandle};
@@ -67,10 +68,11 @@ struct InstanceWatchHandler {
 }
 
 /// An application with its newest list.
+#[derive(Default)]
 struct WatchedApplication {
     list: watch::Sender<Arc<InstanceList>>,
-    /// The time of the list, by the clock of the server.
-    updated_at: i64,
+    order: ListOrder,
+    is_rereading: bool,
 }
 
 impl NacosDiscovery {
@@ -293,33 +295,34 @@ impl NacosSessionHandler for InstanceWatchHandler {
     ) -> NacosSessionEnd {
         let mut applications: HashMap<Arc<str>, WatchedApplication> = HashMap::new();
         let mut subscriptions = FuturesUnordered::new();
+        let mut rereads = FuturesUnordered::new();
         loop {
-            tokio::select! {
+            let updated: Arc<str> = tokio::select! {
                 biased;
                 push = connection.next_push() => match push {
                     Ok(ServerPush::Service(info)) => {
                         if let Some(application) = applications.get_mut(info.plain_name()) {
                             application.apply(&info, self.format);
                         }
+                        info.plain_name().into()
                     }
-                    Ok(_) => {}
+                    Ok(_) => continue,
                     Err(end) => return end,
                 },
-                request = requests.recv() => match request {
-                    Some(request) => {
-                        let location = self.settings.service_location(&request.application);
-                        subscriptions.push(subscribe(connection.client.clone(), location, request));
-                    }
-                    None => return NacosSessionEnd::Closed,
+                request = requests.recv() => {
+                    let Some(request) = request else { return NacosSessionEnd::Closed };
+                    // A push can overtake the response.
+                    applications.entry(Arc::clone(&request.application)).or_default();
+                    let location = self.settings.service_location(&request.application);
+                    let subscription = subscribe(connection.client.clone(), location);
+                    subscriptions.push(async move { (request, subscription.await) });
+                    continue;
                 },
                 Some((request, subscribed)) = subscriptions.next() => {
                     let InstanceWatchRequest { application, response } = request;
                     let result = match subscribed {
                         Ok(info) => {
-                            let watched = applications.entry(application).or_insert_with(|| WatchedApplication {
-                                list: watch::Sender::default(),
-                                updated_at: i64::MIN,
-                            });
+                            let watched = applications.entry(Arc::clone(&application)).or_default();
                             watched.apply(&info, self.format);
                             Ok(watched.list.subscribe())
                         }
@@ -327,12 +330,31 @@ impl NacosSessionHandler for InstanceWatchHandler {
                             if let Err(end) = failure.check_connection() {
                                 return end;
                             }
-                            Err(self.settings.request_error("cannot watch", application, &failure))
+                            Err(self.settings.request_error("cannot watch", Arc::clone(&application), &failure))
                         }
                     };
                     // The caller may have stopped waiting.
                     let _ = response.send(result);
+                    application
                 }
+                Some((application, reread)) = rereads.next() => {
+                    if let (Some(watched), Ok(info)) = (applications.get_mut(&application), reread) {
+                        watched.is_rereading = false;
+                        watched.apply(&info, self.format);
+                    } else {
+                        // This ends the watches. Their owners start them again, and report an error that lasts.
+                        applications.remove(&application);
+                    }
+                    application
+                }
+            };
+            if let Some(watched) = applications.get_mut(&updated)
+                && !watched.is_rereading
+                && watched.order.take_reread()
+            {
+                watched.is_rereading = true;
+                let reread = subscribe(connection.client.clone(), self.settings.service_location(&updated));
+                rereads.push(async move { (updated, reread.await) });
             }
         }
     }
@@ -341,10 +363,7 @@ impl NacosSessionHandler for InstanceWatchHandler {
 impl WatchedApplication {
     /// Applies a list unless it is older than the known one.
     fn apply(&mut self, info: &ServiceInfo, format: InstanceFormat) {
-        let Some(hosts) = info.hosts.as_ref().filter(|_| info.last_ref_time >= self.updated_at) else {
-            return;
-        };
-        self.updated_at = info.last_ref_time;
+        let Some(hosts) = &info.hosts else { return };
         // Dubbo's consumers check their connections themselves.
         let is_listed =
             |instance: &&Instance| instance.enabled && (instance.healthy || format == InstanceFormat::Dubbo);
@@ -357,12 +376,10 @@ impl WatchedApplication {
         for _ in 0..hosts.skipped {
             list.skipped.add(|| format!("{}: invalid instance", info.plain_name()));
         }
-        let list = Arc::new(list);
-        self.list.send_if_modified(|known| {
-            let changed = *known != list;
-            *known = list;
-            changed
-        });
+        let differs = **self.list.borrow() != list;
+        if self.order.accept(info.last_ref_time, differs) && differs {
+            self.list.send_replace(Arc::new(list));
+        }
     }
 }
 
@@ -392,16 +409,11 @@ fn from_nacos(application: &str, record: &Instance, format: InstanceFormat) -> S
     instance
 }
 
-async fn subscribe(
-    client: NacosGrpcClient,
-    location: NacosServiceKey,
-    request: InstanceWatchRequest,
-) -> (InstanceWatchRequest, Result<ServiceInfo, NacosRequestError>) {
+async fn subscribe(client: NacosGrpcClient, location: NacosServiceKey) -> Result<ServiceInfo, NacosRequestError> {
     let response = client
         .call(&SubscribeServiceRequest::new(location, true, String::new()))
         .await;
-    let info = response.and_then(|response| naming_client::complete_list(response.service_info));
-    (request, info)
+    response.and_then(|response| naming_client::complete_list(response.service_info))
 }
 
 /// The names of all services that are not Dubbo interfaces.

@@ -35,6 +35,8 @@ pub(crate) struct Shared {
     pub(crate) instead: Vec<Payload>,
     /// The number of registrations that are executed but not answered.
     pub(crate) unanswered: usize,
+    /// While this is set, responses to subscriptions are prepared but not sent.
+    pub(crate) holds_subscriptions: bool,
     /// The time of the last list.
     pub(crate) clock: i64,
 }
@@ -208,6 +210,9 @@ async fn respond_to(
         let reply = shared.lock().ok()?.hear(&asked, true)?;
         if asked.kind().ends_with("InstanceRequest") && shared.lock().ok()?.keeps_silent() {
             std::future::pending::<()>().await;
+        }
+        while asked.kind() == "SubscribeServiceRequest" && shared.lock().ok()?.holds_subscriptions {
+            sleep(Duration::from_millis(5)).await;
         }
         let mut send = respond.send_response(response, false).ok()?;
         send.send_data(framed(&reply), false).ok()?;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use orana_core::{Category, ServiceUrl};
 use orana_discovery::backend::{BACKENDS, ConnectionStatus, RegistryBackend, SnapshotReceiver};
+use orana_discovery::discovery::{PlainServices, ServiceInstance};
 use orana_discovery::{RegistryErrorKind, ServiceQuery};
 use orana_wire::nacos::{MAX_MESSAGE_BYTES, Payload};
 use tokio::time::timeout;
@@ -184,6 +185,62 @@ async fn pushes_are_acknowledged_and_invalid_messages_are_skipped() {
             })
             .await;
     }
+}
+
+#[tokio::test]
+async fn providers_stay_current_when_the_server_clock_is_set_back() {
+    let server = Fake::start().await;
+    let backend = open(&server.url());
+    let mut watching = backend.watch(&query()).await.unwrap();
+    assert_eq!(ports(&mut watching).await, [0u16; 0]);
+
+    for port in 1..=2 {
+        server.lock().clock -= 3_600_000;
+        backend.register(&provider(port)).await.unwrap();
+        server.push_list(PROVIDERS, "1");
+        assert_eq!(ports(&mut watching).await, Vec::from_iter(1..=port));
+    }
+}
+
+#[tokio::test]
+async fn instances_stay_current_when_the_server_clock_is_set_back() {
+    let server = Fake::start().await;
+    let registries = [ServiceUrl::parse(&server.url()).unwrap()];
+    let services = PlainServices::default();
+    let mut known = services.watch(&registries, "shop").await.unwrap();
+
+    for port in 1..=2 {
+        server.lock().clock -= 3_600_000;
+        let instance = ServiceInstance::new("shop", "127.0.0.1", port);
+        let registration = services.register(&registries, &instance).await.unwrap();
+        server.push_list("shop", "1");
+        let listed = known.wait_for(|known| known.instances.iter().any(|instance| instance.port() == port));
+        timeout(Duration::from_secs(60), listed).await.expect("a list").unwrap();
+        registration.unregister().await;
+    }
+}
+
+#[tokio::test]
+async fn a_push_that_overtakes_the_first_list_of_instances_is_kept() {
+    let server = Fake::start().await;
+    let registries = [ServiceUrl::parse(&server.url()).unwrap()];
+    let (consumer, provider) = (PlainServices::default(), PlainServices::default());
+    let has_heard = |kind| server.until(kind, move |shared| shared.heard.iter().any(|(heard, _)| heard == kind));
+    server.lock().holds_subscriptions = true;
+
+    let overtake = async {
+        has_heard("SubscribeServiceRequest").await;
+        let instance = ServiceInstance::new("shop", "127.0.0.1", 1);
+        let registration = provider.register(&registries, &instance).await.unwrap();
+        server.push_list("shop", "1");
+        has_heard("NotifySubscriberResponse").await;
+        server.lock().holds_subscriptions = false;
+        registration
+    };
+    let (known, _registration) = tokio::join!(consumer.watch(&registries, "shop"), overtake);
+    let mut known = known.unwrap();
+    let listed = known.wait_for(|known| known.instances.len() == 1);
+    timeout(Duration::from_secs(60), listed).await.expect("a list").unwrap();
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@
 //!
 //! 1. The response to a subscription contains the whole list. Every later change is pushed as a whole
 //!    list on the stream of the same connection. Both have a timestamp of the server; an older list than
-//!    the last one is ignored.
+//!    the last one is ignored, and the service is read again in case the server's clock was set back.
 //! 2. At most one request per service runs at a time, so the last request determines the result.
 //! 3. A server does not push the names of new services. While a subscriber of `*` exists, the names are
 //!    listed periodically.
@@ -27,6 +27,7 @@ pub(crate) mod grpc_client;
 mod grpc_stream;
 mod http2_connection;
 mod instance_list;
+pub(crate) mod list_order;
 pub(crate) mod naming_client;
 mod registrations;
 mod service_selection;

@@ -193,6 +193,7 @@ impl NacosNamingSession {
         let ours = info.group_name.is_empty() || *info.group_name == *self.settings.group;
         if ours && self.watch_list.is_watched(service) {
             self.watch_list.apply_list(service, &info);
+            self.update_subscription(&Arc::from(service));
             return;
         }
         // A last push can arrive after the end of a subscription.
@@ -244,6 +245,7 @@ impl NacosNamingSession {
         let is_watched = self.watch_list.is_watched(service);
         let subscribes = match (self.subscriptions.get(service), is_watched) {
             (None, true) => true,
+            (Some(NacosSubscriptionState::Subscribed), true) if self.watch_list.take_reread(service) => true,
             (Some(NacosSubscriptionState::Subscribed), false) => false,
             // The state is correct, or the end of the running request leads here again.
             _ => return,

@@ -8,6 +8,7 @@ use orana_wire::nacos::ServiceName;
 use orana_wire::nacos::naming::ServiceInfo;
 
 use super::instance_list::InstanceList;
+use super::list_order::ListOrder;
 use super::service_selection::{ServiceSelection, matches_query, select_services};
 use crate::backend::watch_list::{SourceList, SourceLocation, WatchDelta, WatchList};
 use crate::backend::{ReadySender, SnapshotSender};
@@ -28,8 +29,7 @@ pub(super) struct NacosWatchList {
 #[derive(Default)]
 struct ServiceInstances {
     list: Option<InstanceList>,
-    /// The server timestamp of the list.
-    updated_at: i64,
+    order: ListOrder,
 }
 
 impl SourceList<Arc<str>> for ServiceInstances {
@@ -116,15 +116,21 @@ impl NacosWatchList {
         let Some(known) = self.services.list_mut(&key) else {
             return;
         };
-        if info.hosts.is_none() || (known.list.is_some() && info.last_ref_time < known.updated_at) {
+        if info.hosts.is_none() {
             return;
         }
-        known.updated_at = info.last_ref_time;
         let list = InstanceList::from_service(info, &self.pool, service);
-        if known.list.as_ref() != Some(&list) {
+        let differs = known.list.as_ref() != Some(&list);
+        if known.order.accept(info.last_ref_time, differs) && differs {
             known.list = Some(list);
             self.services.list_read(&key, false);
         }
+    }
+
+    /// See [`ListOrder::take_reread`].
+    pub(super) fn take_reread(&mut self, service: &Arc<str>) -> bool {
+        let known = self.services.list_mut(service);
+        known.is_some_and(|known| known.order.take_reread())
     }
 
     /// The client may not read a service. Subscribers of exactly this service fail with `error`.
