@@ -386,6 +386,23 @@ fn dead_services_leave_the_list() {
 }
 
 #[tier(basic)]
+fn an_empty_service_stays_until_every_member_reports_its_subscribers() {
+    run_scenario("truth-dead-unreachable", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[("empty-service-timeout", "1s")])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let instance = json!({"service": "job", "id": "a", "address": "127.0.2.1:1", "ttl": "1h"});
+        api.expect(201, "POST /v1/instances", instance)?;
+        cluster.members.terminate(2)?;
+        api.expect(204, "DELETE /v1/instances/job/a", "")?;
+        std::thread::sleep(Duration::from_secs(5));
+        api.expect(200, "GET /v1/services/job", "")?;
+
+        cluster.members.restart(&[2])?;
+        eventually(TIMEOUT, || api.expect(404, "GET /v1/services/job", "")).map(drop)
+    });
+}
+
+#[tier(basic)]
 fn operators_see_the_weight_that_dubbo_consumers_use() {
     run_scenario("truth-weight", 0, |scenario| {
         let registry = Registry::start(scenario, &[])?;

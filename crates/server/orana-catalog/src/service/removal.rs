@@ -17,14 +17,19 @@ use crate::{Author, Catalog, CatalogError, Instance};
 /// Maximum number of directories that one round removes.
 const MAX_REMOVALS: usize = 2000;
 
-/// The directories that the leader has found empty, with their revision and the time since which they are so.
+/// The directories that the leader has found empty.
 #[derive(Default)]
-pub(crate) struct EmptyServices(HashMap<ServiceDirectory, (i64, Instant)>);
+pub(crate) struct EmptyServices {
+    /// The revision of each directory, and when it was first seen empty at that revision.
+    directories: HashMap<ServiceDirectory, (i64, Instant)>,
+    /// Whether a member did not respond to the last query for subscribers.
+    is_member_missing: bool,
+}
 
 impl EmptyServices {
     /// Returns the directories that have stayed empty for `timeout`. `empty` has each one with its revision.
     fn due(&mut self, empty: Vec<(ServiceDirectory, i64)>, timeout: Duration, now: Instant) -> Vec<ServiceDirectory> {
-        let previous = std::mem::take(&mut self.0);
+        let previous = std::mem::take(&mut self.directories);
         let mut due = Vec::new();
         for (directory, revision) in empty {
             let known = previous.get(&directory).filter(|(known, _)| *known == revision);
@@ -32,7 +37,7 @@ impl EmptyServices {
             if now.saturating_duration_since(since) >= timeout && due.len() < MAX_REMOVALS {
                 due.push(directory.clone());
             }
-            self.0.insert(directory, (revision, since));
+            self.directories.insert(directory, (revision, since));
         }
         due
     }
@@ -174,10 +179,19 @@ impl Catalog {
             .iter()
             .map(|one| sibling(one, Category::Providers).unwrap_or_else(|| one.clone()));
         let providers: Vec<_> = providers.collect();
-        // The clients of a member that does not answer move to the others, which count them then.
         let report = self.subscribers(&providers, 0).await;
+        // An isolated member may still serve subscribers, and a drain asks only about services that exist.
+        if !report.unresponsive_members.is_empty() {
+            known.is_member_missing = true;
+            return Ok(());
+        }
+        // The member is back. Start over, so that its clients have time to subscribe again.
+        if known.is_member_missing {
+            *known = EmptyServices::default();
+            return Ok(());
+        }
         for (directory, subscribers) in due.iter().zip(&report.by_directory) {
-            known.0.remove(directory);
+            known.directories.remove(directory);
             if subscribers.iter().any(|subscriber| !subscriber.selects_any_interface()) {
                 continue;
             }

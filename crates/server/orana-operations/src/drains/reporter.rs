@@ -61,8 +61,8 @@ struct DrainReporter {
 /// Those of the `drained` directories (`None` for all) in which a consumer may have had an instance of the other site.
 ///
 /// It does not matter whether the leader has ever shown a copy there, because a member without quorum fails over to
-/// its own copies, and does not learn of the drain. A directory that does not exist can be left out, because a service
-/// outlives its last instance or shown copy by the timeout for empty services.
+/// its own copies, and does not learn of the drain. A directory that does not exist can be left out, because an empty
+/// service expires only after every member has reported that it has no subscribers.
 fn exposed_directories(state: &State, drained: Option<&BTreeSet<ServiceDirectory>>) -> Vec<ServiceDirectory> {
     let mut exposed = match drained {
         Some(drained) => drained.iter().cloned().collect(),
