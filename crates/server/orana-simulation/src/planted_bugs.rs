@@ -13,13 +13,14 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 18] = [
+const PLANTED_BUGS: [(Bug, u64); 19] = [
     (Bug::BlindMerge, 710_017),
     (Bug::LingeringConnection, 1_259_438),
     (Bug::DroppedOverlay, 5322),
     (Bug::UnfilteredView, 20),
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
+    (Bug::IgnoredTimeSetback, 1_798_850_154_792),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 321),
     (Bug::ErasedDescription, 21),
@@ -79,6 +80,12 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
         Bug::UnfilteredView => plan.hostile.is_some(),
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
+        Bug::IgnoredTimeSetback => {
+            plan.sites == [(SiteId::East, 1)]
+                && plan.faults == [Fault::ClockJump]
+                && plan.second_fault == Some(Fault::Crash)
+                && plan.protocols.contains(&Protocol::NacosGrpc)
+        }
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,
         Bug::LingeringConnection => {
             let protocols = [Protocol::NacosGrpc, Protocol::ZooKeeper];

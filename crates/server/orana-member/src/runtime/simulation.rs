@@ -40,6 +40,8 @@ pub enum Bug {
     HastyDrain,
     /// Nacos subscribers get no push when a list shrinks.
     LostPush,
+    /// Nacos subscribers do not get their lists again after the time is corrected backward.
+    IgnoredTimeSetback,
     /// A site link ignores the removals of the other site.
     StaleSiteCopy,
     /// A Nacos config write is acknowledged although it has failed.

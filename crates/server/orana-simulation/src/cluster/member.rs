@@ -94,6 +94,9 @@ impl Member {
         }
         note(Topic::Cluster, format!("member {} starts", self.host.ip));
         with_history(|history| {
+            if self.host.clock_offset_seconds.get() > 0 {
+                history.started_with_clock_ahead.get_or_insert(now());
+            }
             history.member_starts.push(Contact {
                 member: self.host.ip,
                 at: now(),

@@ -12,6 +12,7 @@ use super::fault_duration;
 use crate::clients::{Reply, elements};
 use crate::cluster::member::{Member, peer_address};
 use crate::cluster::{Site, balancer};
+use crate::model::history::with_history;
 use crate::model::names::{Team, Topic};
 use crate::os::clock::now;
 use crate::os::disk::ProcessExit;
@@ -69,12 +70,14 @@ pub(super) async fn pause(site: &Site) {
 /// Lets a member run only for moments, so that each of its tasks waits long for a thread.
 pub(super) async fn starve(site: &Site) {
     let member = pick(&site.members);
-    let end = now() + fault_duration();
+    let start = now();
+    let end = start + fault_duration();
     while now() < end {
         let stall = millis(300..1_200);
         member.pause(stall);
         wait(stall + millis(1..20)).await;
     }
+    with_history(|history| history.overloads.push(start..now()));
 }
 
 pub(super) async fn restart_in_turn(site: &Site) {

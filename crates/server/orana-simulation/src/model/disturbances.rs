@@ -72,6 +72,14 @@ impl Fault {
         Fault::Restore,
     ];
 
+    /// Whether a running member may be unable to commit, so that it accepts registrations provisionally.
+    pub(crate) fn threatens_quorum(self) -> bool {
+        !matches!(
+            self,
+            Fault::SitePartition | Fault::LeaderTransfer | Fault::BalancerRestart | Fault::ClockSkew | Fault::ClockJump
+        )
+    }
+
     /// Whether two members that both serve clients may be unable to reach each other.
     pub(crate) fn splits_members(self) -> bool {
         matches!(self, Fault::MemberPartition | Fault::ClientPartition)

@@ -27,8 +27,8 @@ pub(crate) struct Pod {
     pub(crate) started: Time,
     /// When its readiness endpoint starts to pass.
     pub(crate) ready: Time,
-    /// When it was first registered. A registration during a disturbance may be provisional, so that the gate never sees
-    /// it. In that case, this is the last one of that disturbance.
+    /// When it was first registered. A registration after a fault that threatens quorum may be provisional, so that the
+    /// gate never sees it. In that case, this is the last one of that disturbance.
     pub(crate) registered: Option<Time>,
     /// When it deregistered and registered again, as Spring does on a refresh.
     pub(crate) refreshes: Vec<Range<Time>>,

@@ -16,6 +16,10 @@ pub(crate) struct History {
     pub(crate) disturbances: Disturbances,
     pub(crate) has_balancer: bool,
     pub(crate) member_starts: Vec<Contact>,
+    /// When a member first started while the clock of its host was ahead.
+    pub(crate) started_with_clock_ahead: Option<Time>,
+    /// When a member got so little CPU time that it was overloaded.
+    pub(crate) overloads: Vec<Range<Time>>,
     pub(crate) providers: Vec<Provider>,
     pub(crate) overrides: BTreeMap<InstanceId, Overrides>,
     pub(crate) consumers: Vec<Consumer>,

@@ -86,7 +86,8 @@ impl History {
         };
         let expiry = lease + SELF_PRESERVATION + EXPIRY_DELAY;
         let deadline = faults.after_quiet(exited, expiry);
-        if faults.overlaps(Fault::Pause, exited.saturating_sub(OVERLOAD_AFTERMATH)..deadline) {
+        let mut overloads = self.overloads.iter();
+        if overloads.any(|overload| overload.start <= deadline && exited <= overload.end + OVERLOAD_AFTERMATH) {
             return faults.after_quiet(exited, OVERLOAD_AFTERMATH + expiry);
         }
         deadline
@@ -157,7 +158,7 @@ impl History {
         let overrides = self.overrides.get(&instance)?;
         let mut stops = self.providers_of(instance).filter_map(|provider| provider.stopped);
         // A server that starts with its clock ahead must assume that it was down for that long.
-        let retention = if self.has_started_with_wrong_clock(window.at) {
+        let retention = if self.started_with_clock_ahead.is_some_and(|at| at <= window.at) {
             Duration::ZERO
         } else {
             OVERRIDE_RETENTION

@@ -155,7 +155,10 @@ async fn stay_registered(index: usize, registration: Registration, mut client: i
             continue;
         }
         note(TOPIC, "a pod registers".to_owned());
-        let disturbed_since = with_history(|history| Some(history.disturbances.in_progress(now()).first()?.start));
+        let disturbed_since = with_history(|history| {
+            let mut faults = history.disturbances.in_progress(now()).iter();
+            Some(faults.find(|period| period.fault.threatens_quorum())?.start)
+        });
         with_fleet(|fleet| {
             let pod = &mut fleet.pods[index];
             let may_be_provisional = |at| disturbed_since.is_some_and(|since| since <= at);

@@ -54,7 +54,7 @@ impl TopicPublisher {
                 biased;
                 // The Java client stores a list with an older timestamp, but does not pass it to the application. Repeat
                 // the current list, so that the one it skips is not the next change.
-                Ok(()) = time_setbacks.changed() => {
+                Ok(()) = time_setbacks.changed(), if !has_bug(Bug::IgnoredTimeSetback) => {
                     self.topic.reset_subscribers();
                     false
                 }
