@@ -61,3 +61,18 @@ fn run_target(directory: &str, target: &str, seconds: u64) -> Result<()> {
         .env("ASAN_OPTIONS", "detect_stack_use_after_return=0");
     run(&mut fuzz)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_target_has_seeds() {
+        for directory in CRATES.map(|directory| paths::repository().join(directory)) {
+            for entry in fs::read_dir(directory.join("fuzz_targets")).unwrap() {
+                let seeds = directory.join("seeds").join(entry.unwrap().path().file_stem().unwrap());
+                assert!(seeds.is_dir(), "add at least one input to {}", seeds.display());
+            }
+        }
+    }
+}
