@@ -47,10 +47,13 @@ fn the_registry_passes_the_contract_suite() {
         };
         // Scenarios mostly wait for the server, so they run concurrently. Scenarios that restart the
         // server run alone at the end. Scenarios with many clients as well, because they delay all
-        // other requests on a busy host.
+        // other requests on a busy host. Their exit also looks like a proxy restart, which makes Orana keep
+        // the instances of any other client that disconnects at that moment.
         let alone = |scenario: &&suite::RegistryScenario| {
             let needs = scenario.needs;
-            let is_crowd = ["thousand", "hundred"].iter().any(|word| scenario.name.contains(word));
+            let is_crowd = ["thousand", "hundred", "eight processes"]
+                .iter()
+                .any(|word| scenario.name.contains(word));
             is_crowd || needs.contains(&TestCapability::ServerRestart) || needs.contains(&TestCapability::DataLoss)
         };
         let (last, first): (Vec<_>, Vec<_>) = suite::selected_scenarios().partition(alone);

@@ -14,6 +14,8 @@ class Operator {
   /** Fails if Tab does not reach the element. */
   async focus(locator) {
     const element = await locator.first().elementHandle();
+    // After typing in the editor, Tab indents. The hint below the editor says to press Escape first.
+    if (await this.page.locator('main textarea:focus').count()) await this.page.keyboard.press('Escape');
     for (let count = 0; count < MAX_TABS; count++) {
       const key = await element.evaluate(target => {
         const position = document.activeElement.compareDocumentPosition(target);
