@@ -343,6 +343,23 @@ fn an_ephemeral_node_of_dubbo_creates_its_directories_and_clients_that_missed_th
     });
 }
 
+#[tier(basic)]
+fn a_client_stays_connected_if_a_directory_appears_between_its_list_and_its_exists() {
+    with_client("deliberate-directory-race", |_, client| {
+        let list = ClientRequest::GetChildren(read("/dubbo/a.B/providers", true));
+        expect(client, &list, ErrorCode::NoNode)?;
+        // The session creates the directory itself, so that the order is certain.
+        let entry = ClientRequest::Create(create("/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B", 1));
+        client.queue(&entry);
+        client.send(&ClientRequest::Exists(read("/dubbo/a.B/providers", true)))?;
+        client.receive(REACTION_TIMEOUT)?;
+        client.receive(REACTION_TIMEOUT)?;
+
+        std::thread::sleep(Duration::from_secs(1));
+        expect(client, &list, ErrorCode::Ok)
+    });
+}
+
 fn add_digest(client: &mut RawClient, credentials: &str) -> Result<i32> {
     let request = ClientRequest::Auth(AuthRequest {
         kind: 0,

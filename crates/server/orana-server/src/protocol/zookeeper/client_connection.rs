@@ -154,17 +154,6 @@ impl ClientConnection {
         true
     }
 
-    /// Closes the connection after the requests that were received so far are answered.
-    pub(super) fn close_when_answered(&self, wakeups: &mut PendingWakeups) {
-        let mut queue = self.queue.lock();
-        if queue.deferred.is_empty() {
-            queue.close(CloseState::AfterFlush);
-        } else {
-            queue.close_when_drained = true;
-        }
-        self.notify_task(&mut queue, wakeups);
-    }
-
     /// The number of watches.
     pub(super) fn watch_count(&self) -> usize {
         self.watcher.lock().as_ref().map_or(0, WatchHandle::len)
@@ -379,7 +368,7 @@ impl ClientConnection {
                     reader.respond(xid, request, queue);
                     self.record_list_read(state, request);
                     if self.adapter.config.dubbo_directories {
-                        self.track_missing_directory(state, watcher, request);
+                        self.track_missing_directory(state, watcher, request, queue);
                     }
                 });
                 // The queue may end with a part of a reply. The client resumes its session on a new connection.
@@ -515,7 +504,9 @@ impl WatchObserver for ClientConnection {
 
 impl LeaseHolder for ClientConnection {
     fn revoked(&self, wakeups: &mut PendingWakeups) {
-        self.close_when_answered(wakeups);
+        let mut queue = self.queue.lock();
+        queue.close_when_answered();
+        self.notify_task(&mut queue, wakeups);
     }
 
     fn replaced(&self) {

@@ -77,6 +77,8 @@ enum CloseReason {
 struct QueueStatus {
     close_state: CloseState,
     hold_until: Option<Instant>,
+    /// When the client is disconnected so that it subscribes again.
+    disconnect_at: Option<Instant>,
     /// More requests may be read.
     has_capacity: bool,
     no_deferred: bool,
@@ -235,6 +237,7 @@ impl ConnectionTask {
         if queue.hold_until.is_some_and(|until| until <= Instant::now()) {
             queue.release_held_events();
         }
+        self.connection.close_for_unnoticed_directories(&mut queue);
         writer.load_output(&mut queue, &self.adapter.stats);
         drop(writer);
         let has_session = self.connection.session.get().is_some();
@@ -243,6 +246,10 @@ impl ConnectionTask {
         QueueStatus {
             close_state: queue.close_state,
             hold_until: queue.hold_until,
+            disconnect_at: queue
+                .unnoticed_directories
+                .as_ref()
+                .map(|unnoticed| unnoticed.disconnect_at),
             has_capacity,
             no_deferred: queue.deferred.is_empty(),
             backlogged: queue.queued_bytes > READ_PAUSE_BYTES,
@@ -315,10 +322,18 @@ impl ConnectionTask {
             .filter(|_| status.has_capacity)
             .map(|since| since + REQUEST_TIMEOUT);
         let session = self.waits_for_session(status).then_some(self.session_due);
-        [handshake, stalled, flush, unfinished, session, status.hold_until]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            handshake,
+            stalled,
+            flush,
+            unfinished,
+            session,
+            status.hold_until,
+            status.disconnect_at,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     fn waits_for_session(&self, status: &QueueStatus) -> bool {

@@ -21,6 +21,7 @@ use orana_wire::zookeeper::frame::{finish_frame, start_frame};
 use orana_wire::zookeeper::response::{frame_prefix, reply_header};
 
 use super::command::ReplyKind;
+use super::missing_directory::UnnoticedDirectories;
 use super::output_budget::{BudgetShare, OutputBudget};
 use super::stats::ResponseSizes;
 
@@ -118,6 +119,8 @@ pub(super) struct ResponseQueue {
     pub(super) needs_advance: bool,
     /// The connection accepts no more requests and closes after the deferred ones are answered.
     pub(super) close_when_drained: bool,
+    /// Boxed, because few connections ever have any.
+    pub(super) unnoticed_directories: Option<Box<UnnoticedDirectories>>,
 }
 
 struct HeldEvent {
@@ -157,6 +160,7 @@ impl ResponseQueue {
             held_since: None,
             needs_advance: false,
             close_when_drained: false,
+            unnoticed_directories: None,
         }
     }
 
@@ -385,6 +389,7 @@ impl ResponseQueue {
             && !self.task_is_paused
             && !self.needs_advance
             && !self.close_when_drained
+            && self.unnoticed_directories.is_none()
     }
 
     /// Whether there is output to send.
@@ -394,6 +399,15 @@ impl ResponseQueue {
 
     pub(super) fn close(&mut self, ending: CloseState) {
         self.close_state = self.close_state.max(ending);
+    }
+
+    /// Closes the connection after the requests that were received so far are answered.
+    pub(super) fn close_when_answered(&mut self) {
+        if self.deferred.is_empty() {
+            self.close(CloseState::AfterFlush);
+        } else {
+            self.close_when_drained = true;
+        }
     }
 
     pub(super) fn last_zxid(&self) -> i64 {
