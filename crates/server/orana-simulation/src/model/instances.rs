@@ -23,6 +23,8 @@ const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
 const EXPIRY_DELAY: Duration = Duration::from_secs(5);
 /// Leases stay paused for this long after an overload.
 const OVERLOAD_AFTERMATH: Duration = Duration::from_secs(8);
+/// An unhealthy persistent instance passes three health checks within this time after it starts again.
+const HEALTH_RECOVERY: Duration = Duration::from_secs(25);
 /// A client that has not had a response for longer does not count as reaching a member.
 pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(5);
 /// An operator's override ends this long after the last registration of its instance.
@@ -139,9 +141,20 @@ impl History {
         }
         if provider.protocol == Protocol::NacosPersistent {
             let is_binding = |contact: &Contact| contact.at < window.horizon && !window.restored.contains(&contact.at);
-            return provider.registrations.iter().any(is_binding);
+            return provider.registrations.iter().any(is_binding) && !self.may_still_be_unhealthy(provider, window);
         }
         provider.heartbeats_covering(window.horizon..window.at).is_some()
+    }
+
+    /// A persistent registration that outlived its process fails its health checks, and the next process inherits that.
+    fn may_still_be_unhealthy(&self, provider: &Provider, window: &ReadWindow) -> bool {
+        let may_have_stayed = |earlier: &Provider| {
+            earlier.protocol == Protocol::NacosPersistent
+                && earlier.started < provider.started
+                && self.removal_deadline(earlier) == Time::MAX
+        };
+        window.horizon < self.disturbances.after_quiet(provider.started, HEALTH_RECOVERY)
+            && self.providers_of(provider.instance).any(may_have_stayed)
     }
 
     /// HTTP protocols identify an instance by its address alone, so a late request of the previous process hits the next.
