@@ -344,6 +344,29 @@ fn an_ephemeral_node_of_dubbo_creates_its_directories_and_clients_that_missed_th
 }
 
 #[tier(basic)]
+fn many_idle_clients_that_missed_a_directory_are_all_disconnected() {
+    with_client("deliberate-directory-crowd", |port, provider| {
+        let list = ClientRequest::GetChildren(read("/dubbo/a.B/providers", true));
+        let mut consumers = Vec::new();
+        // With this many, the server writes to the sockets directly instead of waking each task.
+        for _ in 0..100 {
+            let mut consumer = RawClient::connect(port, 40_000)?;
+            expect(&mut consumer, &list, ErrorCode::NoNode)?;
+            consumers.push(consumer);
+        }
+        let entry = ClientRequest::Create(create("/dubbo/a.B/providers/dubbo%3A%2F%2Fh%3A1%2Fa.B", 1));
+        expect(provider, &entry, ErrorCode::Ok)?;
+        for mut consumer in consumers {
+            expect_end(&mut consumer)?;
+            // An expired session would also have closed the connection.
+            let mut resumed = RawClient::open(port, &ConnectOptions::resume(40_000, consumer.session()))?;
+            expect(&mut resumed, &list, ErrorCode::Ok)?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn a_client_stays_connected_if_a_directory_appears_between_its_list_and_its_exists() {
     with_client("deliberate-directory-race", |_, client| {
         let list = ClientRequest::GetChildren(read("/dubbo/a.B/providers", true));

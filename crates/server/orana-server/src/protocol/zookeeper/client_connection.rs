@@ -421,8 +421,11 @@ impl ClientConnection {
     }
 
     /// Wakes the connection task if the queue has work for it.
-    fn notify_task(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
-        let news = queue.has_output() || queue.hold_until.is_some() || queue.close_state != CloseState::Open;
+    pub(super) fn notify_task(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
+        let news = queue.has_output()
+            || queue.hold_until.is_some()
+            || queue.unnoticed_directories.is_some()
+            || queue.close_state != CloseState::Open;
         // The upgrade fails if the connection is being dropped. Then no task needs the wake-up.
         if news
             && !std::mem::replace(&mut queue.wakeup_pending, true)

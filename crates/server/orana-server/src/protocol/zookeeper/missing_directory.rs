@@ -43,8 +43,7 @@ impl WatchObserver for DirectoryObserver {
                 })
             });
             unnoticed.paths.insert(event.path.to_owned());
-            drop(queue);
-            wakeups.push(connection);
+            connection.notify_task(&mut queue, wakeups);
         }
     }
 }
