@@ -149,9 +149,12 @@ impl History {
     /// A persistent registration that outlived its process fails its health checks, and the next process inherits that.
     fn may_still_be_unhealthy(&self, provider: &Provider, window: &ReadWindow) -> bool {
         let may_have_stayed = |earlier: &Provider| {
+            let is_final = |deregistered: Contact| {
+                earlier.in_doubt_until < deregistered.at && !window.restored.contains(&deregistered.at)
+            };
             earlier.protocol == Protocol::NacosPersistent
                 && earlier.started < provider.started
-                && self.removal_deadline(earlier) == Time::MAX
+                && !earlier.deregistered.is_some_and(is_final)
         };
         window.horizon < self.disturbances.after_quiet(provider.started, HEALTH_RECOVERY)
             && self.providers_of(provider.instance).any(may_have_stayed)
