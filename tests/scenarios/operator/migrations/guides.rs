@@ -103,6 +103,12 @@ fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_
             .start_provider("far-again")?
             .ready()?;
         staying.wait_answered_by(&[near.port])?;
+        // The exported rule allows only the new provider, which r-nacos pushes up to a second after it registers.
+        orana_tests::scenario::eventually(CHANGE_TIMEOUT, || {
+            let has_both = staying.peer.log().text_from(0).contains("Invokers Size : 2");
+            ensure!(has_both, "the consumer does not know the new provider");
+            Ok(())
+        })?;
         shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos-rollback.md")?)?;
         staying.wait_answered_by(&[far_again.port])?;
         for consumer in [&mut staying, &mut moved] {
