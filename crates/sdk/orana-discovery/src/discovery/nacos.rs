@@ -29,7 +29,7 @@ use crate::backend::nacos::connection::{NacosConnection, NacosSessionEnd};
 use crate::backend::nacos::connection_loop::{self, NacosSessionHandler};
 use crate::backend::nacos::error::NacosRequestError;
 use crate::backend::nacos::grpc_client::NacosGrpcClient;
-use crate::backend::nacos::list_order::ListOrder;
+use crate::backend::nacos::list_order::{ListDelivery, ListOrder};
 use crate::backend::nacos::naming_client;
 use crate::backend::nacos::settings::NacosSettings;
 use crate::backend::reconnect_loop::{ResponseSender, SessionHandle};
@@ -302,7 +302,7 @@ impl NacosSessionHandler for InstanceWatchHandler {
                 push = connection.next_push() => match push {
                     Ok(ServerPush::Service(info)) => {
                         if let Some(application) = applications.get_mut(info.plain_name()) {
-                            application.apply(&info, self.format);
+                            application.apply(ListDelivery::Push, &info, self.format);
                         }
                         info.plain_name().into()
                     }
@@ -312,23 +312,28 @@ impl NacosSessionHandler for InstanceWatchHandler {
                 request = requests.recv() => {
                     let Some(request) = request else { return NacosSessionEnd::Closed };
                     // A push can overtake the response.
-                    applications.entry(Arc::clone(&request.application)).or_default();
+                    let watched = applications.entry(Arc::clone(&request.application)).or_default();
+                    // A list without watches is not read again until the next one starts.
+                    let is_reread = !watched.is_rereading && watched.order.take_reread();
                     let location = self.settings.service_location(&request.application);
                     let subscription = subscribe(connection.client.clone(), location);
-                    subscriptions.push(async move { (request, subscription.await) });
+                    subscriptions.push(async move { (request, is_reread, subscription.await) });
                     continue;
                 },
-                Some((request, subscribed)) = subscriptions.next() => {
+                Some((request, is_reread, subscribed)) = subscriptions.next() => {
                     let InstanceWatchRequest { application, response } = request;
+                    let watched = applications.entry(Arc::clone(&application)).or_default();
                     let result = match subscribed {
                         Ok(info) => {
-                            let watched = applications.entry(Arc::clone(&application)).or_default();
-                            watched.apply(&info, self.format);
+                            watched.apply(ListDelivery::Response, &info, self.format);
                             Ok(watched.list.subscribe())
                         }
                         Err(failure) => {
                             if let Err(end) = failure.check_connection() {
                                 return end;
+                            }
+                            if is_reread {
+                                watched.order.read_failed();
                             }
                             Err(self.settings.request_error("cannot watch", Arc::clone(&application), &failure))
                         }
@@ -338,18 +343,19 @@ impl NacosSessionHandler for InstanceWatchHandler {
                     application
                 }
                 Some((application, reread)) = rereads.next() => {
-                    if let (Some(watched), Ok(info)) = (applications.get_mut(&application), reread) {
+                    if let Some(watched) = applications.get_mut(&application) {
                         watched.is_rereading = false;
-                        watched.apply(&info, self.format);
-                    } else {
-                        // This ends the watches. Their owners start them again, and report an error that lasts.
-                        applications.remove(&application);
+                        match reread {
+                            Ok(info) => watched.apply(ListDelivery::Response, &info, self.format),
+                            Err(_) => watched.end_watches(),
+                        }
                     }
                     application
                 }
             };
             if let Some(watched) = applications.get_mut(&updated)
                 && !watched.is_rereading
+                && !watched.list.is_closed()
                 && watched.order.take_reread()
             {
                 watched.is_rereading = true;
@@ -361,8 +367,15 @@ impl NacosSessionHandler for InstanceWatchHandler {
 }
 
 impl WatchedApplication {
+    /// Ends the watches after a failed read. Their owners start them again, and report an error that lasts.
+    fn end_watches(&mut self) {
+        let list = Arc::clone(&self.list.borrow());
+        self.list = watch::Sender::new(list);
+        self.order.read_failed();
+    }
+
     /// Applies a list unless it is older than the known one.
-    fn apply(&mut self, info: &ServiceInfo, format: InstanceFormat) {
+    fn apply(&mut self, delivery: ListDelivery, info: &ServiceInfo, format: InstanceFormat) {
         let Some(hosts) = &info.hosts else { return };
         // Dubbo's consumers check their connections themselves.
         let is_listed =
@@ -377,7 +390,7 @@ impl WatchedApplication {
             list.skipped.add(|| format!("{}: invalid instance", info.plain_name()));
         }
         let differs = **self.list.borrow() != list;
-        if self.order.accept(info.last_ref_time, differs) && differs {
+        if self.order.accept(delivery, info.last_ref_time, differs) && differs {
             self.list.send_replace(Arc::new(list));
         }
     }

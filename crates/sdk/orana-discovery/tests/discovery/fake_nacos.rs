@@ -96,7 +96,12 @@ impl Fake {
 
     /// The number of requests of a type.
     pub(crate) fn count(&self, kind: &str) -> usize {
-        self.lock().heard.iter().filter(|(heard, _)| heard == kind).count()
+        self.lock().count(kind)
+    }
+
+    /// Waits until at least `count` messages of a type have arrived.
+    pub(crate) async fn until_heard(&self, kind: &str, count: usize) {
+        self.until(kind, |shared| shared.count(kind) >= count).await;
     }
 
     /// Waits until the received messages meet a condition.
@@ -118,6 +123,10 @@ impl Drop for Fake {
 }
 
 impl Shared {
+    fn count(&self, kind: &str) -> usize {
+        self.heard.iter().filter(|(heard, _)| heard == kind).count()
+    }
+
     fn info(&mut self, service: &str) -> Value {
         self.clock += 1;
         let hosts = self.services.get(service).cloned().unwrap_or_default();

@@ -220,20 +220,87 @@ async fn instances_stay_current_when_the_server_clock_is_set_back() {
     }
 }
 
+fn cause_a_failing_reread(server: &Fake, service: &str) {
+    let failure = Payload::new("ErrorResponse", r#"{"resultCode":500,"errorCode":500}"#, HashMap::new());
+    server.lock().instead.push(failure);
+    server.lock().clock -= 3_600_000;
+    server.push_list(service, "1");
+}
+
+#[tokio::test]
+async fn a_watch_of_providers_survives_a_failed_reread() {
+    let server = Fake::start().await;
+    let backend = open(&server.url());
+    backend.register(&provider(1)).await.unwrap();
+    let mut watching = backend.watch(&query()).await.unwrap();
+    assert_eq!(ports(&mut watching).await, [1]);
+    backend.register(&provider(2)).await.unwrap();
+
+    cause_a_failing_reread(&server, PROVIDERS);
+    assert_eq!(ports(&mut watching).await, [1, 2]);
+    assert_eq!(server.count("SubscribeServiceRequest"), 3);
+}
+
+#[tokio::test]
+async fn instances_stay_current_when_a_reread_fails() {
+    let server = Fake::start().await;
+    let registries = [ServiceUrl::parse(&server.url()).unwrap()];
+    let services = PlainServices::default();
+    let mut known = services.watch(&registries, "shop").await.unwrap();
+    let instance = ServiceInstance::new("shop", "127.0.0.1", 1);
+    let _registration = services.register(&registries, &instance).await.unwrap();
+
+    cause_a_failing_reread(&server, "shop");
+    let listed = known.wait_for(|known| known.instances.len() == 1);
+    timeout(Duration::from_secs(60), listed).await.expect("a list").unwrap();
+    assert_eq!(server.count("SubscribeServiceRequest"), 3);
+}
+
+#[tokio::test]
+async fn a_new_watch_does_not_inherit_the_response_to_an_abandoned_one() {
+    let server = Fake::start().await;
+    let backend = open(&format!("{}&timeout=60000", server.url()));
+    let query = query();
+    server.lock().holds_subscriptions = true;
+    tokio::select! {
+        _ = backend.watch(&query) => panic!("the server holds the response"),
+        () = server.until_heard("SubscribeServiceRequest", 1) => {}
+    }
+    // The session looks for closed watches once a second.
+    tokio::time::sleep(Duration::from_millis(1500)).await;
+    backend.register(&provider(1)).await.unwrap();
+    server.push_list(PROVIDERS, "1");
+    server.until_heard("NotifySubscriberResponse", 1).await;
+
+    let release = async {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+        server.lock().holds_subscriptions = false;
+    };
+    let (watching, ()) = tokio::join!(backend.watch(&query), release);
+    assert_eq!(ports(&mut watching.unwrap()).await, [1]);
+}
+
 #[tokio::test]
 async fn a_push_that_overtakes_the_first_list_of_instances_is_kept() {
+    overtake_the_first_list(0).await;
+    overtake_the_first_list(3_600_000).await;
+}
+
+/// The server's clock goes back by `clock_setback` milliseconds between the response and the push.
+async fn overtake_the_first_list(clock_setback: i64) {
     let server = Fake::start().await;
     let registries = [ServiceUrl::parse(&server.url()).unwrap()];
     let (consumer, provider) = (PlainServices::default(), PlainServices::default());
-    let has_heard = |kind| server.until(kind, move |shared| shared.heard.iter().any(|(heard, _)| heard == kind));
     server.lock().holds_subscriptions = true;
 
     let overtake = async {
-        has_heard("SubscribeServiceRequest").await;
+        server.until_heard("SubscribeServiceRequest", 1).await;
         let instance = ServiceInstance::new("shop", "127.0.0.1", 1);
         let registration = provider.register(&registries, &instance).await.unwrap();
+        server.lock().clock -= clock_setback;
         server.push_list("shop", "1");
-        has_heard("NotifySubscriberResponse").await;
+        // Both clients acknowledge the push.
+        server.until_heard("NotifySubscriberResponse", 2).await;
         server.lock().holds_subscriptions = false;
         registration
     };

@@ -15,11 +15,12 @@ use orana_wire::nacos::naming::{ServiceInfo, SubscribeServiceRequest};
 use orana_wire::nacos::setup::ConnectionPurpose;
 use orana_wire::nacos::{ServerPush, ServiceName};
 use tokio::sync::mpsc;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, sleep_until};
 
 use super::connection::{NacosConnection, NacosSessionEnd};
 use super::connection_loop::NacosSessionHandler;
 use super::error::NacosRequestError;
+use super::list_order::ListDelivery;
 use super::naming_client;
 use super::registrations::{InstanceRegistrations, RegistrationBatch, RegistrationChange};
 use super::settings::NacosSettings;
@@ -29,6 +30,9 @@ use crate::query::ServiceQuery;
 
 /// How often closed subscribers are removed.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The delay before a failed read of a subscribed service is retried.
+const REREAD_DELAY: Duration = Duration::from_secs(3);
 
 /// The maximum number of events processed before subscribers are notified. A burst causes one
 /// notification, a single change is reported immediately.
@@ -74,6 +78,9 @@ struct NacosNamingSession {
 enum NacosSubscriptionState {
     /// The subscription is being started.
     Subscribing,
+    /// The last subscriber left while the subscription was being started. Pushes may have been dropped since, so
+    /// the response is too old for a new subscriber.
+    Abandoned,
     /// The subscription is active.
     Subscribed,
     /// The subscription is being ended.
@@ -93,6 +100,7 @@ struct ServiceNameListing {
 /// The result of a finished operation.
 enum NamingTaskResult {
     Subscribed(Arc<str>, Result<ServiceInfo, NacosRequestError>),
+    RereadDue(Arc<str>),
     Unsubscribed(Arc<str>, Result<(), NacosRequestError>),
     Listed(Result<Vec<ServiceName>, NacosRequestError>),
     BatchSent(RegistrationBatch<ReadySender>, Result<Option<bool>, NacosRequestError>),
@@ -192,7 +200,7 @@ impl NacosNamingSession {
         let service = info.plain_name();
         let ours = info.group_name.is_empty() || *info.group_name == *self.settings.group;
         if ours && self.watch_list.is_watched(service) {
-            self.watch_list.apply_list(service, &info);
+            self.watch_list.apply_list(ListDelivery::Push, service, &info);
             self.update_subscription(&Arc::from(service));
             return;
         }
@@ -247,6 +255,11 @@ impl NacosNamingSession {
             (None, true) => true,
             (Some(NacosSubscriptionState::Subscribed), true) if self.watch_list.take_reread(service) => true,
             (Some(NacosSubscriptionState::Subscribed), false) => false,
+            (Some(NacosSubscriptionState::Subscribing), false) => {
+                self.subscriptions
+                    .insert(Arc::clone(service), NacosSubscriptionState::Abandoned);
+                return;
+            }
             // The state is correct, or the end of the running request leads here again.
             _ => return,
         };
@@ -270,6 +283,39 @@ impl NacosNamingSession {
         }));
     }
 
+    /// Marks a subscription as active. Without a usable `response`, the service is read again.
+    fn subscribed(&mut self, service: &Arc<str>, response: Option<&ServiceInfo>) {
+        let previous = self
+            .subscriptions
+            .insert(Arc::clone(service), NacosSubscriptionState::Subscribed);
+        match response {
+            Some(info) if previous != Some(NacosSubscriptionState::Abandoned) => {
+                self.watch_list.apply_list(ListDelivery::Response, service, info);
+            }
+            _ => self.watch_list.read_failed(service),
+        }
+        self.update_subscription(service);
+    }
+
+    fn subscription_failed(&mut self, service: Arc<str>, failure: &NacosRequestError) {
+        let error = self
+            .settings
+            .request_error("cannot subscribe", Arc::clone(&service), failure);
+        // A busy server must not cost subscribers the providers that they already have.
+        if error.retryable() && self.watch_list.has_list(&service) {
+            tracing::warn!(%error, "cannot read the service again; keeping its last list and retrying");
+            self.tasks.push(Box::pin(async move {
+                sleep(REREAD_DELAY).await;
+                NamingTaskResult::RereadDue(service)
+            }));
+            return;
+        }
+        // The subscription may exist on the server. Subscribing again has the same effect.
+        self.subscriptions.remove(&service);
+        let delta = self.watch_list.service_rejected(&service, &error);
+        self.apply_delta(delta);
+    }
+
     /// Sends the next batch of registrations of a service.
     fn send_next_batch(&mut self, service: &Arc<str>) {
         while let Some(batch) = self.registrations.next_batch(service) {
@@ -291,22 +337,12 @@ impl NacosNamingSession {
     /// Handles the result of an operation. A lost connection ends the session.
     fn task_finished(&mut self, result: NamingTaskResult) -> Result<(), NacosSessionEnd> {
         match result {
-            NamingTaskResult::Subscribed(service, Ok(info)) => {
-                self.subscriptions
-                    .insert(Arc::clone(&service), NacosSubscriptionState::Subscribed);
-                self.watch_list.apply_list(&service, &info);
-                self.update_subscription(&service);
-            }
+            NamingTaskResult::Subscribed(service, Ok(info)) => self.subscribed(&service, Some(&info)),
             NamingTaskResult::Subscribed(service, Err(failure)) => {
                 failure.check_connection()?;
-                // The subscription may exist on the server. Subscribing again has the same effect.
-                self.subscriptions.remove(&service);
-                let error = self
-                    .settings
-                    .request_error("cannot subscribe", Arc::clone(&service), &failure);
-                let delta = self.watch_list.service_rejected(&service, &error);
-                self.apply_delta(delta);
+                self.subscription_failed(service, &failure);
             }
+            NamingTaskResult::RereadDue(service) => self.subscribed(&service, None),
             NamingTaskResult::Unsubscribed(service, result) => {
                 if let Err(failure) = result {
                     failure.check_connection()?;

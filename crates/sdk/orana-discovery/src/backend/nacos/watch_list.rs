@@ -8,7 +8,7 @@ use orana_wire::nacos::ServiceName;
 use orana_wire::nacos::naming::ServiceInfo;
 
 use super::instance_list::InstanceList;
-use super::list_order::ListOrder;
+use super::list_order::{ListDelivery, ListOrder};
 use super::service_selection::{ServiceSelection, matches_query, select_services};
 use crate::backend::watch_list::{SourceList, SourceLocation, WatchDelta, WatchList};
 use crate::backend::{ReadySender, SnapshotSender};
@@ -111,7 +111,7 @@ impl NacosWatchList {
 
     /// Applies the list of a service from a response or a push. Ignores a list that is older than the
     /// last one or has no instances field.
-    pub(super) fn apply_list(&mut self, service: &str, info: &ServiceInfo) {
+    pub(super) fn apply_list(&mut self, delivery: ListDelivery, service: &str, info: &ServiceInfo) {
         let key = Arc::from(service);
         let Some(known) = self.services.list_mut(&key) else {
             return;
@@ -121,9 +121,21 @@ impl NacosWatchList {
         }
         let list = InstanceList::from_service(info, &self.pool, service);
         let differs = known.list.as_ref() != Some(&list);
-        if known.order.accept(info.last_ref_time, differs) && differs {
+        if known.order.accept(delivery, info.last_ref_time, differs) && differs {
             known.list = Some(list);
             self.services.list_read(&key, false);
+        }
+    }
+
+    /// Whether a list of the service has arrived.
+    pub(super) fn has_list(&self, service: &Arc<str>) -> bool {
+        self.services.known_list(service).is_some()
+    }
+
+    /// See [`ListOrder::read_failed`].
+    pub(super) fn read_failed(&mut self, service: &Arc<str>) {
+        if let Some(known) = self.services.list_mut(service) {
+            known.order.read_failed();
         }
     }
 

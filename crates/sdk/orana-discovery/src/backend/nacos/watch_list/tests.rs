@@ -6,6 +6,7 @@ use orana_wire::nacos::naming::ServiceHosts;
 
 use tokio::sync::oneshot;
 
+use super::ListDelivery::Push;
 use super::*;
 use crate::backend::SnapshotReceiver;
 use crate::error::RegistryErrorKind;
@@ -67,32 +68,33 @@ fn a_subscriber_is_notified_when_all_categories_are_known_and_then_of_changes() 
     let mut list = list();
     let (mut party, delta) = enter(&mut list, "consumer://h/com.a.B?category=providers,routers", 1);
     assert_eq!(services(&delta.start), ["providers:com.a.B::", "routers:com.a.B::"]);
-    list.apply_list("providers:com.a.B::", &info(1, &["dubbo://h:1/com.a.B"]));
+    list.apply_list(Push, "providers:com.a.B::", &info(1, &["dubbo://h:1/com.a.B"]));
     list.notify();
     assert!(party.told().is_none() && !party.is_ready());
-    list.apply_list("routers:com.a.B::", &info(1, &[]));
+    list.apply_list(Push, "routers:com.a.B::", &info(1, &[]));
     list.notify();
     assert!(party.is_ready());
     let first = party.told().unwrap();
     assert_eq!(ports(&first, Category::Providers), Some(vec![1]));
     assert_eq!(ports(&first, Category::Routers), Some(vec![]));
 
-    list.apply_list("providers:com.a.B::", &info(2, &["dubbo://h:2/com.a.B"]));
+    list.apply_list(Push, "providers:com.a.B::", &info(2, &["dubbo://h:2/com.a.B"]));
     list.notify();
     let next = party.told().unwrap();
     assert_eq!(ports(&next, Category::Providers), Some(vec![2]));
     assert_eq!(next.get(Category::Routers), None);
     // An older list, a list without instances and an equal list cause no notification.
-    list.apply_list("providers:com.a.B::", &info(1, &["dubbo://h:1/com.a.B"]));
+    list.apply_list(Push, "providers:com.a.B::", &info(1, &["dubbo://h:1/com.a.B"]));
     list.apply_list(
+        Push,
         "providers:com.a.B::",
         &ServiceInfo {
             last_ref_time: 9,
             ..ServiceInfo::default()
         },
     );
-    list.apply_list("providers:com.a.B::", &info(3, &["dubbo://h:2/com.a.B"]));
-    list.apply_list("providers:com.a.C::", &info(3, &["dubbo://h:2/com.a.C"]));
+    list.apply_list(Push, "providers:com.a.B::", &info(3, &["dubbo://h:2/com.a.B"]));
+    list.apply_list(Push, "providers:com.a.C::", &info(3, &["dubbo://h:2/com.a.C"]));
     list.notify();
     assert!(party.told().is_none());
 }
@@ -104,6 +106,7 @@ fn a_service_has_one_subscription_until_its_last_subscriber_is_removed() {
     let (mut other, second) = enter(&mut list, "consumer://h/com.a.B?enabled=*", 1);
     assert_eq!((first.start.len(), second.start.len()), (1, 0));
     list.apply_list(
+        Push,
         "providers:com.a.B::",
         &info(1, &["dubbo://h:1/com.a.B?enabled=false", "dubbo://h:2/com.a.B"]),
     );
@@ -148,7 +151,7 @@ fn a_subscriber_of_all_interfaces_is_notified_of_new_and_removed_ones() {
     );
     for service in begun {
         assert!(!party.is_ready());
-        list.apply_list(service, &info(1, &[]));
+        list.apply_list(Push, service, &info(1, &[]));
         list.notify();
     }
     assert!(party.is_ready());
@@ -162,7 +165,7 @@ fn a_subscriber_of_all_interfaces_is_notified_of_new_and_removed_ones() {
     assert_eq!(party.told(), None, "it was already empty");
     let delta = list.apply_names(&names(&["providers:com.a.A::", "routers:com.a.B::"]), 4);
     assert_eq!(services(&delta.start), ["routers:com.a.B::"]);
-    list.apply_list("routers:com.a.B::", &info(1, &[]));
+    list.apply_list(Push, "routers:com.a.B::", &info(1, &[]));
     list.notify();
     let again = party.told().unwrap();
     assert_eq!(&*again.interface, "com.a.B");
@@ -174,7 +177,7 @@ fn an_interface_without_remaining_services_is_reported_as_empty() {
     let mut list = list();
     let (mut party, _) = enter(&mut list, "admin://h/*?group=*", 1);
     let _ = list.apply_names(&names(&["providers:com.a.A::"]), 1);
-    list.apply_list("providers:com.a.A::", &info(1, &["dubbo://h:1/com.a.A"]));
+    list.apply_list(Push, "providers:com.a.A::", &info(1, &["dubbo://h:1/com.a.A"]));
     list.notify();
     assert_eq!(ports(&party.told().unwrap(), Category::Providers), Some(vec![1]));
     let _ = list.apply_names(&[], 2);
@@ -191,8 +194,12 @@ fn the_groups_of_an_interface_form_one_list_without_duplicates() {
         1,
     );
     let url = "dubbo://h:1/com.a.B?group=a";
-    list.apply_list("providers:com.a.B::a", &info(1, &[url]));
-    list.apply_list("providers:com.a.B::b", &info(1, &["dubbo://h:2/com.a.B?group=b", url]));
+    list.apply_list(Push, "providers:com.a.B::a", &info(1, &[url]));
+    list.apply_list(
+        Push,
+        "providers:com.a.B::b",
+        &info(1, &["dubbo://h:2/com.a.B?group=b", url]),
+    );
     list.notify();
     assert_eq!(ports(&party.told().unwrap(), Category::Providers), Some(vec![1, 2]));
 }
