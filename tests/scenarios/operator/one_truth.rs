@@ -1,7 +1,7 @@
 //! The API shows what clients get: whole versions of configurations, the effect of rules, one count on all pages,
 //! the subscribers of all protocols, and no dead services.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use orana_core::percent;
@@ -388,17 +388,23 @@ fn dead_services_leave_the_list() {
 #[tier(basic)]
 fn an_empty_service_stays_until_every_member_reports_its_subscribers() {
     run_scenario("truth-dead-unreachable", 0, |scenario| {
-        let mut cluster = ProtocolCluster::start(scenario, 3, &[("empty-service-timeout", "1s")])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[("empty-service-timeout", "5s")])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let instance = json!({"service": "job", "id": "a", "address": "127.0.2.1:1", "ttl": "1h"});
         api.expect(201, "POST /v1/instances", instance)?;
         cluster.members.terminate(2)?;
         api.expect(204, "DELETE /v1/instances/job/a", "")?;
-        std::thread::sleep(Duration::from_secs(5));
+        std::thread::sleep(Duration::from_secs(15));
         api.expect(200, "GET /v1/services/job", "")?;
 
+        let restarted = Instant::now();
         cluster.members.restart(&[2])?;
-        eventually(TIMEOUT, || api.expect(404, "GET /v1/services/job", "")).map(drop)
+        eventually(TIMEOUT, || api.expect(404, "GET /v1/services/job", ""))?;
+        ensure!(
+            restarted.elapsed() >= Duration::from_secs(5),
+            "the timeout did not start over when the member returned"
+        );
+        Ok(())
     });
 }
 
