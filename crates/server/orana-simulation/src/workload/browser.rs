@@ -11,7 +11,7 @@ use crate::cluster::Site;
 use crate::model::names::{Team, Topic};
 use crate::os::random::{millis, one_in, pick, sample};
 
-const CANNOT_UNDO: i64 = 409;
+const CONFLICT: i64 = 409;
 const BOOKMARKS: [&str; 6] = [
     "/",
     "/services",
@@ -32,10 +32,15 @@ pub(crate) async fn browse(site: Rc<Site>) {
         // The subject of a link can be gone by now.
         match found(http.send(request("GET", &path, &headers, String::new())).await) {
             Ok(page) => link = page.and_then(|page| pick_link(&String::from_utf8_lossy(&page.body))),
-            Err(failure) if failure.has_code(CANNOT_UNDO) && path.contains("/undo") => {}
+            Err(failure) if failure.has_code(CONFLICT) && can_be_refused(&path) => {}
             Err(failure) => record_failure(Topic::Cluster, &format!("a browser opens {path}"), &failure),
         }
     }
+}
+
+/// Whether a page previews a change that other clients can make impossible, such as by using an empty namespace.
+fn can_be_refused(path: &str) -> bool {
+    path.contains("/undo") || (path.starts_with("/namespaces/") && path.contains("/delete"))
 }
 
 /// Prefers the links of the content, because those of the navigation lead to the same few pages.
