@@ -104,7 +104,7 @@ async fn assemble(
     };
     let member = MemberId(identity.member);
     // A member without a log has agreed to form a cluster, but does not belong to it yet.
-    let has_log = !store.indexes().is_empty() || store.purged()?.is_some();
+    let has_log = store.has_log()?;
     let claimed_log_format = cluster.as_ref().and_then(|cluster| cluster.claimed_log_format);
     let hello = PeerHello {
         protocol: PROTOCOL_VERSION,

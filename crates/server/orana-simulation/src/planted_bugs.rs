@@ -15,7 +15,7 @@ use crate::search::{Report, in_parallel};
 /// one and prints it; put that one here to keep the check fast.
 const PLANTED_BUGS: [(Bug, u64); 19] = [
     (Bug::BlindMerge, 710_017),
-    (Bug::LingeringConnection, 1_259_438),
+    (Bug::LingeringConnection, 1_398_058),
     (Bug::DroppedOverlay, 5322),
     (Bug::UnfilteredView, 20),
     (Bug::HastyDrain, 49),
@@ -27,7 +27,7 @@ const PLANTED_BUGS: [(Bug, u64); 19] = [
     (Bug::BlindRollout, 6),
     (Bug::EagerGate, 6),
     (Bug::VolatileVote, 3),
-    (Bug::EarlyAcknowledgement, 163),
+    (Bug::EarlyAcknowledgement, 235),
     (Bug::DeposedRevocation, 579),
     (Bug::UnfencedLock, 99),
     (Bug::RevivedSession, 23),

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{CALL_TIMEOUT, ClusterMember, LEADER_RETRY_DELAY, decode, encode, timeout_of};
+use super::{CALL_TIMEOUT, ClusterMember, decode, encode, timeout_of};
 use crate::cluster::membership::{
     ChangeError, ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, WaitReason,
     decide_formation,
@@ -22,8 +22,6 @@ use crate::store::{MemberIdentity, StoreError};
 
 /// How often a member polls its peers while a cluster forms.
 const FORMATION_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a restarted member waits to find itself in its log before it asks its peers.
-const LOG_READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which a waiting member repeats its reason in the log.
 const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Delay before the addresses of this member are announced again.
@@ -129,14 +127,6 @@ impl ClusterMember {
         join: Option<&str>,
         progress: &watch::Sender<StartProgress>,
     ) -> Result<(), StartError> {
-        // After a restart, the engine knows the members as soon as it has read the log.
-        let started = Instant::now();
-        while self.raft.store().is_ok_and(|store| !store.indexes().is_empty())
-            && !self.raft.has_member(self.member)
-            && started.elapsed() < LOG_READ_TIMEOUT
-        {
-            tokio::time::sleep(LEADER_RETRY_DELAY).await;
-        }
         // The entry that adds this member may have been lost in a leader change. If the member kept its cluster ID, its
         // peers would then reject it as a removed member.
         if self.raft.has_member(self.member) && !self.has_joined() {
@@ -285,11 +275,15 @@ impl ClusterMember {
         };
         let connection = self.links.open_address(address).await;
         let connection = connection.map_err(ChangeError::Peer).map_err(failed)?;
+        // A peer that gets its cluster ID after the handshake would add this member without telling it the ID.
+        let cluster = connection
+            .peer()
+            .cluster
+            .ok_or(ChangeError::NoCluster)
+            .map_err(failed)?;
         // This precedes the call, because this member receives the log even if the response is lost.
-        if let Some(cluster) = connection.peer().cluster {
-            self.save_cluster(cluster)?;
-            self.formation.lock().adopted = Some(cluster);
-        }
+        self.save_cluster(cluster)?;
+        self.formation.lock().adopted = Some(cluster);
         // The member may have to ask the leader.
         let timeout = CALL_TIMEOUT + timeout_of(method::JOIN);
         let joining = async {

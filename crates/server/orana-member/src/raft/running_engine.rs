@@ -69,6 +69,11 @@ impl EngineContext {
         let network = PeerNetwork(self.links.clone());
         let raft = Raft::new(self.member.0, config, network, log, state_machine).await;
         let raft = raft.map_err(start_error)?;
+        if store.has_log()? {
+            // The engine reports no members until it is ready for its first request. This member could take itself
+            // for a new one in that time, and form a second cluster with empty peers.
+            raft.with_raft_state(|_| ()).await.map_err(start_error)?;
+        }
         let observer = LeadershipObserver {
             raft: raft.clone(),
             links: self.links.clone(),

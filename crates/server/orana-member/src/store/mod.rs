@@ -261,6 +261,11 @@ impl MemberStore {
         Ok(PurgePoint::read(&self.records)?.map(|purge| (purge.through, purge.name)))
     }
 
+    /// Whether there are log entries, or a snapshot has replaced them.
+    pub(crate) fn has_log(&self) -> Result<bool, StoreError> {
+        Ok(!self.indexes().is_empty() || self.purged()?.is_some())
+    }
+
     /// Saves the identity of this member. Durable on return.
     pub(crate) fn save_member(&self, identity: MemberIdentity) -> Result<(), StoreError> {
         let bytes = postcard::to_allocvec(&identity).map_err(std::io::Error::other);

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use orana_member::membership::{ChangeRequest, MemberRole};
-use orana_member::{ClusterConfig, LeaseHolder, MemberConfig, MemberHandle, PendingWakeups};
+use orana_member::{ClusterConfig, LeaseHolder, MemberConfig, MemberHandle, PendingWakeups, StartProgress};
 use orana_state::{
     AclEntry, Command, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, State, WriteOp, log_format,
 };
@@ -42,6 +42,21 @@ fn config(dir: &Path) -> MemberConfig {
         write_timeout: WAIT_LIMIT,
         reap_interval: Duration::from_secs(1),
         ..MemberConfig::new(dir)
+    }
+}
+
+fn cluster_config(listener: TestLinkListener, peers: Vec<String>) -> ClusterConfig {
+    let test_link = listener.1.clone();
+    ClusterConfig {
+        fingerprint: Default::default(),
+        may_start_without_quorum: false,
+        listen: Box::new(|| Ok(Box::new(listener))),
+        transport: Arc::new(test_link),
+        peers,
+        join: None,
+        peer_address: None,
+        client_address: None,
+        claimed_log_format: None,
     }
 }
 
@@ -97,17 +112,10 @@ impl Member {
         let config = MemberConfig { disk_reserve, ..config };
         let claimed_log_format = self.claimed_log_format;
         let starting = runtime.spawn(async move {
-            let listener = TestLinkListener(bind(&address).await, test_link.clone());
+            let listener = TestLinkListener(bind(&address).await, test_link);
             let cluster = ClusterConfig {
-                fingerprint: Default::default(),
-                may_start_without_quorum: false,
-                listen: Box::new(|| Ok(Box::new(listener))),
-                transport: Arc::new(test_link),
-                peers,
-                join: None,
-                peer_address: None,
-                client_address: None,
                 claimed_log_format,
+                ..cluster_config(listener, peers)
             };
             MemberHandle::start_member(config, cluster, Default::default())
                 .await
@@ -625,6 +633,28 @@ fn a_cluster_of_one_grows() {
         let known = members[0].handle().members();
         known.len() == 3 && known.iter().all(|(member, _)| member.role != MemberRole::Learner)
     });
+}
+
+/// On this test's single thread, the engine runs only when the member waits for something.
+#[tokio::test]
+async fn a_restored_member_never_looks_for_a_cluster_to_form() {
+    let member = Member::new();
+    let directory = member.directory.path();
+    orana_member::create_data_directory(directory, State::new()).expect("a data directory");
+    let listener = TestLinkListener(bind(&member.address).await, member.test_link.clone());
+    let cluster = ClusterConfig {
+        peer_address: Some(member.address.clone()),
+        ..cluster_config(listener, Vec::new())
+    };
+    let (progress, mut reported) = tokio::sync::watch::channel(StartProgress::default());
+    tokio::select! {
+        started = MemberHandle::start_member(config(directory), cluster, progress) => {
+            started.expect("the member starts");
+        }
+        Ok(progress) = reported.wait_for(|progress| matches!(progress, StartProgress::WaitingForMembers(_))) => {
+            panic!("{}", *progress);
+        }
+    }
 }
 
 #[test]
