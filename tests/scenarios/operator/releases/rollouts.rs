@@ -179,6 +179,24 @@ fn a_bad_value_reaches_one_instance_and_is_rolled_back_by_the_next_leader() {
 }
 
 #[tier(basic)]
+fn a_start_that_loses_a_race_is_checked_again() {
+    run_scenario("rollout-race", 0, |scenario| {
+        let shop = Shop::start(scenario, 1, 200, &[])?;
+        let port = shop.cluster.ports[0].http;
+        let start = move || {
+            let request = serde_json::json!({"content": BETTER, "if_match": "*"});
+            AdminClient::new(port).expect(409, &format!("POST /v1{PAGE}/rollout"), request)
+        };
+        let attempts: Vec<_> = (0..8).map(|_| thread::spawn(start)).collect();
+        let results = attempts.into_iter().map(|attempt| attempt.join().unwrap());
+        // All but one find a rollout in progress. None is told that the config has changed.
+        let others: Vec<_> = results.filter_map(Result::err).collect();
+        ensure!(others.len() == 1, "{others:?}");
+        shop.wait_for_holders(BETTER, 1)
+    });
+}
+
+#[tier(basic)]
 fn a_delivery_counts_only_the_listeners_that_got_the_change() {
     run_scenario("rollout-deliveries", 0, |scenario| {
         let shop = Shop::start(scenario, 1, 200, &[])?;

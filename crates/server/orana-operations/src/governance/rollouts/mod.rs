@@ -143,9 +143,18 @@ impl Operations {
 
     /// Pauses, resumes, advances, promotes or aborts a rollout.
     pub async fn change_rollout(self: &Arc<Self>, caller: &Caller, request: ChangeRollout) -> OperationResult<Rollout> {
+        self.retry_on_conflict(|| self.try_change_rollout(caller, &request))
+            .await
+    }
+
+    /// Repeats an operator's action that lost to a write of the controller, which also updates ended rollouts.
+    async fn retry_on_conflict<T, F>(&self, attempt: impl Fn() -> F) -> OperationResult<T>
+    where
+        F: Future<Output = OperationResult<T>>,
+    {
         let mut attempts = 1;
         loop {
-            match self.try_change_rollout(caller, &request).await {
+            match attempt().await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed && attempts < MAX_ATTEMPTS => {
                     attempts += 1;
                     self.member.catch_up().await?;

@@ -205,8 +205,17 @@ fn new_record(
 
 impl Operations {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn start_rollout(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: StartRollout,
+    ) -> OperationResult<StartedRollout> {
+        self.retry_on_conflict(|| self.try_start_rollout(caller, request.clone()))
+            .await
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
+    async fn try_start_rollout(
         self: &Arc<Self>,
         caller: &Caller,
         request: StartRollout,
