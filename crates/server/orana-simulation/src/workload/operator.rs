@@ -23,6 +23,7 @@ use crate::os::random::{millis, one_in, pick, sample};
 use crate::plan::Operation;
 use crate::timeline::note;
 
+const FORBIDDEN: i64 = 403;
 const NOT_FOUND: i64 = 404;
 const LAST_INSTANCE: i64 = 409;
 /// A member that has lost connections waits up to 38 seconds for their clients.
@@ -260,6 +261,10 @@ impl Operator {
             let window = history.disturbances.read_window(now());
             if !is_certainly_registered(history, instance) {
                 expected.push(NOT_FOUND);
+                // The only instance at the address may be the hostile account's, which the deployer cannot drain.
+                if self.console.http.route.user == Some(DEPLOYER) {
+                    expected.push(FORBIDDEN);
+                }
             }
             let mut others = history
                 .instances_of(self.service)
