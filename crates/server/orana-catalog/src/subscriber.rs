@@ -17,7 +17,7 @@ use orana_member::MemberQueryHandler;
 use orana_member::peer::CallError;
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use self::clients::{ClientCollector, ClientScope};
 pub use self::index::SubscriberIndex;
@@ -72,6 +72,9 @@ pub struct ClientSubscriptions {
     pub subscriber: Subscriber,
     /// Indexes into the directories of the query.
     pub directories: Vec<usize>,
+    /// The time since the client read these lists; `None` if it does not poll. Members send it separately.
+    #[serde(skip)]
+    pub poll_age: Option<Duration>,
 }
 
 /// The subscribers of all members.
@@ -94,6 +97,23 @@ struct MemberSubscribers {
     subscriptions: Vec<ClientSubscriptions>,
     missing_clients_for: Duration,
     is_overloaded: bool,
+    /// The [`ClientSubscriptions::poll_age`] of each subscription. This extends a frozen message, so an older member
+    /// ignores it and does not send it.
+    #[serde(deserialize_with = "empty_if_missing")]
+    poll_ages: Vec<Option<Duration>>,
+}
+
+fn empty_if_missing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Option<Duration>>, D::Error> {
+    Ok(Vec::deserialize(deserializer).unwrap_or_default())
+}
+
+impl MemberSubscribers {
+    fn into_subscriptions(mut self) -> Vec<ClientSubscriptions> {
+        for (subscription, poll_age) in self.subscriptions.iter_mut().zip(self.poll_ages) {
+            subscription.poll_age = poll_age;
+        }
+        self.subscriptions
+    }
 }
 
 /// A client that listens to a config.
@@ -246,18 +266,20 @@ impl Catalog {
             directories: directories.to_vec(),
             revision,
         };
+        let started = Instant::now();
         let (responses, unresponsive_members) = self.query_members::<MemberSubscribers>(&query).await;
+        let query_time = started.elapsed();
         let mut subscriptions = Vec::new();
         let mut members_missing_clients = Vec::new();
         let has_overloaded_member = responses.iter().any(|(_, response)| response.is_overloaded);
         for (member, response) in responses {
-            subscriptions.extend(response.subscriptions);
             if !response.missing_clients_for.is_zero() {
                 members_missing_clients.push((member, response.missing_clients_for));
             }
+            subscriptions.extend(response.into_subscriptions());
         }
         SubscriberReport {
-            by_directory: by_directory(subscriptions, directories.len()),
+            by_directory: by_directory(subscriptions, directories.len(), query_time),
             unresponsive_members,
             members_missing_clients,
             has_overloaded_member,
@@ -349,8 +371,14 @@ impl Catalog {
     }
 }
 
-/// A client that polls may have asked several members. Its newest list counts.
-fn by_directory(mut responses: Vec<ClientSubscriptions>, directories: usize) -> Vec<Vec<Arc<Subscriber>>> {
+/// A client that polls may have asked several members. It holds the list from its last poll, which is not the newest
+/// one if that member was behind. The members measured the ages of the polls up to `query_time` apart, so the older
+/// list counts if two polls are closer than that.
+fn by_directory(
+    mut responses: Vec<ClientSubscriptions>,
+    directories: usize,
+    query_time: Duration,
+) -> Vec<Vec<Arc<Subscriber>>> {
     fn identity(one: &Subscriber) -> impl Ord {
         (one.protocol, one.address, &one.account, &one.service, &one.selector)
     }
@@ -360,14 +388,24 @@ fn by_directory(mut responses: Vec<ClientSubscriptions>, directories: usize) -> 
         identity(one).cmp(&identity(other)).then(newest_first)
     });
     let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
+    // The poll age of the last subscriber in each list.
+    let mut last_ages: Vec<Option<Duration>> = vec![None; directories];
     for response in responses {
         let subscriber = Arc::new(response.subscriber);
         for position in response.directories {
-            if let Some(list) = lists.get_mut(position)
-                && list.last().is_none_or(|last| identity(last) != identity(&subscriber))
-            {
-                list.push(subscriber.clone());
+            let (Some(list), Some(last_age)) = (lists.get_mut(position), last_ages.get_mut(position)) else {
+                continue;
+            };
+            if list.last().is_some_and(|last| identity(last) == identity(&subscriber)) {
+                let ages = response.poll_age.zip(*last_age);
+                let may_be_later = ages.is_some_and(|(age, last_age)| age.saturating_sub(query_time) <= last_age);
+                if !may_be_later {
+                    continue;
+                }
+                list.pop();
             }
+            list.push(subscriber.clone());
+            *last_age = response.poll_age;
         }
     }
     lists
@@ -380,12 +418,16 @@ impl MemberQueryHandler for Catalog {
             Query::Subscribers { revision, .. } if self.revision() < revision => {
                 return Err(CallError::Behind);
             }
-            Query::Subscribers { directories, .. } => postcard::to_allocvec(&MemberSubscribers {
-                subscriptions: self.own_subscribers(&directories),
-                // This comes second, so that a client that has just left the subscriptions is counted here.
-                missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
-                is_overloaded: self.member.is_overloaded(Instant::now()),
-            }),
+            Query::Subscribers { directories, .. } => {
+                let subscriptions = self.own_subscribers(&directories);
+                postcard::to_allocvec(&MemberSubscribers {
+                    poll_ages: subscriptions.iter().map(|one| one.poll_age).collect(),
+                    subscriptions,
+                    // This comes second, so that a client that has just left the subscriptions is counted here.
+                    missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
+                    is_overloaded: self.member.is_overloaded(Instant::now()),
+                })
+            }
             Query::Listeners(configs) => {
                 let by_config = configs.iter().map(|config| self.own_listeners(config));
                 postcard::to_allocvec(&Vec::from_iter(by_config))
@@ -413,14 +455,18 @@ mod tests {
                 selector: Some(ServiceSelector::new(orana_core::ServiceKey::parse(key))),
             },
             directories: vec![0],
+            poll_age: None,
         };
-        let lists = by_directory(vec![subscription("a/a.B", 9), subscription("b/a.B", 0)], 1);
+        let lists = by_directory(
+            vec![subscription("a/a.B", 9), subscription("b/a.B", 0)],
+            1,
+            Duration::ZERO,
+        );
         assert_eq!(lists[0].iter().map(|one| one.revision).min(), Some(0));
     }
 
-    #[test]
-    fn a_client_that_polls_several_members_counts_once_with_its_newest_list() {
-        let following = |revision| ClientSubscriptions {
+    fn poll(revision: i64, age_ms: u64) -> ClientSubscriptions {
+        ClientSubscriptions {
             subscriber: Subscriber {
                 protocol: ProtocolKind::Eureka,
                 address: ([10, 0, 0, 1], 0).into(),
@@ -432,14 +478,64 @@ mod tests {
                 selector: None,
             },
             directories: vec![1, 7],
-        };
-        let lists = by_directory(vec![following(3), following(9), following(5)], 2);
-        let revisions = |list: &Vec<Arc<Subscriber>>| list.iter().map(|one| one.revision).collect::<Vec<_>>();
-        assert_eq!(lists.iter().map(revisions).collect::<Vec<_>>(), [vec![], vec![9]]);
+            poll_age: Some(Duration::from_millis(age_ms)),
+        }
+    }
 
-        let mut neighbor = following(9);
+    #[test]
+    fn a_client_that_polls_several_members_counts_once_with_its_last_list() {
+        let mut neighbor = poll(9, 0);
         neighbor.subscriber.account = Some("bank".into());
-        let lists = by_directory(vec![following(3), neighbor], 2);
-        assert_eq!(revisions(&lists[1]), [3, 9], "another account is another client");
+        for (case, polls, expected) in [
+            (
+                "the last is the newest",
+                vec![poll(3, 900), poll(9, 0), poll(5, 500)],
+                vec![9],
+            ),
+            (
+                "the last member was behind",
+                vec![poll(3, 900), poll(9, 500), poll(5, 0)],
+                vec![5],
+            ),
+            (
+                "a later poll has caught up",
+                vec![poll(9, 900), poll(5, 500), poll(9, 0)],
+                vec![9],
+            ),
+            ("the order is unknown", vec![poll(9, 0), poll(5, 10)], vec![5]),
+            (
+                "another account is another client",
+                vec![poll(3, 500), neighbor],
+                vec![3, 9],
+            ),
+        ] {
+            let lists = by_directory(polls, 2, Duration::from_millis(10));
+            assert!(lists[0].is_empty(), "{case}");
+            assert_eq!(
+                Vec::from_iter(lists[1].iter().map(|one| one.revision)),
+                expected,
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
+    fn poll_ages_are_compatible_with_the_frozen_response() -> postcard::Result<()> {
+        type FrozenResponse = (Vec<(Subscriber, Vec<usize>)>, Duration, bool);
+        let age = Some(Duration::from_millis(5));
+        let extended = postcard::to_allocvec(&MemberSubscribers {
+            subscriptions: vec![poll(9, 5)],
+            missing_clients_for: POLL_TIMEOUT,
+            is_overloaded: true,
+            poll_ages: vec![age],
+        })?;
+        let frozen: FrozenResponse = postcard::from_bytes(&extended)?;
+        assert_eq!(frozen, (vec![(poll(9, 5).subscriber, vec![1, 7])], POLL_TIMEOUT, true));
+
+        for (bytes, expected) in [(extended, age), (postcard::to_allocvec(&frozen)?, None)] {
+            let response: MemberSubscribers = postcard::from_bytes(&bytes)?;
+            assert_eq!(response.into_subscriptions()[0].poll_age, expected);
+        }
+        Ok(())
     }
 }

@@ -1,10 +1,12 @@
 //! The other members are known to be down. So no client is rejected or disconnected.
 
 use std::collections::BTreeSet;
+use std::net::UdpSocket;
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use orana_tests::clients::http;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{TreeClient, run_scenario, tier};
@@ -224,5 +226,39 @@ fn a_new_nacos_connection_replaces_the_registrations_of_its_previous_one() {
         thread::sleep(Duration::from_secs(2));
         moved.expect(LeasedClient::deregister, &[Reply::Done])?;
         ensure_listed(survivor, "shop", &BTreeSet::new())
+    });
+}
+
+#[tier(basic)]
+fn nacos_1x_clients_get_provisional_lists_only_by_polling() {
+    run_scenario("provisional-udp", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let survivor = cluster.ports[0];
+        let is_pushed = |service, timeout| -> Result<bool> {
+            let socket = UdpSocket::bind("127.0.0.1:0")?;
+            socket.set_read_timeout(Some(timeout))?;
+            let port = socket.local_addr()?.port();
+            let poll = format!("/nacos/v1/ns/instance/list?serviceName={service}&udpPort={port}");
+            let (status, body) = http::request(
+                survivor.nacos,
+                "GET",
+                &poll,
+                "User-Agent: Nacos-Java-Client:v1.4.8\r\n",
+                "",
+            )?;
+            ensure!(status == 200, "{body}");
+            let providers = ClientGroup::new(ALL, service, 10, LONG_LEASE, survivor).registered()?;
+            wait_for_list(survivor, service, &providers.ports())?;
+            Ok(socket.recv(&mut [0; 4096]).is_ok())
+        };
+        ensure!(is_pushed("shop", MAX_WAIT)?, "a member with quorum does not push");
+
+        stop(&mut cluster, &[1, 2])?;
+        wait_for_outage(&mut cluster, 0)?;
+        ensure!(
+            !is_pushed("cart", Duration::from_secs(3))?,
+            "a member without quorum pushes"
+        );
+        Ok(())
     });
 }

@@ -182,22 +182,23 @@ impl ListReads {
                 let Some(last) = last.filter(|last| client.is_subscribed(last, now)) else {
                     continue;
                 };
-                let subscriptions =
-                    found
-                        .entry((key, last.revision, &last.service))
-                        .or_insert_with(|| ClientSubscriptions {
-                            subscriber: Subscriber {
-                                protocol: key.0,
-                                address: key.1,
-                                account: key.2.clone(),
-                                label: client.label.clone(),
-                                revision: last.revision,
-                                lease: client.lease,
-                                service: last.service.clone(),
-                                selector: None,
-                            },
-                            directories: Vec::new(),
-                        });
+                let poll_age = client.polls.then(|| now.saturating_duration_since(last.at));
+                let subscriptions = found
+                    .entry((key, last.revision, &last.service, poll_age))
+                    .or_insert_with(|| ClientSubscriptions {
+                        subscriber: Subscriber {
+                            protocol: key.0,
+                            address: key.1,
+                            account: key.2.clone(),
+                            label: client.label.clone(),
+                            revision: last.revision,
+                            lease: client.lease,
+                            service: last.service.clone(),
+                            selector: None,
+                        },
+                        directories: Vec::new(),
+                        poll_age,
+                    });
                 subscriptions.directories.extend(positions.iter().filter(|position| {
                     let directory = &directories[**position];
                     client.caller.sees(&directory.namespace, &directory.path)

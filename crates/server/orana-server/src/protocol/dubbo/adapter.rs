@@ -222,6 +222,7 @@ impl SubscriberSource for DubboAdapter {
                         selector: query.selector(),
                     },
                     directories,
+                    poll_age: None,
                 });
             }
         }

@@ -176,6 +176,7 @@ impl SubscriberSource for ZooKeeperAdapter {
                             selector: None,
                         },
                         directories: Vec::new(),
+                        poll_age: None,
                     });
                 subscriptions.directories.push(position);
             }

@@ -215,6 +215,7 @@ impl SubscriberSource for NacosGrpcAdapter {
             found.extend(by_client.into_values().map(|subscriber| ClientSubscriptions {
                 subscriber,
                 directories: vec![position],
+                poll_age: None,
             }));
         }
         found

@@ -199,7 +199,10 @@ impl UdpPushTask {
         let list = watched.subscription.current(&filter, NameStyle::Grouped);
         let content = list.content_hash();
         let mut cost = PushCost::of_encoding(list.len());
-        if watched.pushed.replace(content) != Some(content)
+        if self.member.is_provisional() {
+            // The clients may have polled the majority since. A push would replace that list, unnoticed by drains.
+            watched.pushed = None;
+        } else if watched.pushed.replace(content) != Some(content)
             && let Some(packet) = encode(&list.to_bytes())
         {
             send(socket, &packet, clients).await;
