@@ -67,6 +67,11 @@ enum FormationError {
     NoPeers,
     #[error("set `--peer-address` to the address at which the others reach this member")]
     NoPeerAddress,
+    #[error(
+        "this member holds data of cluster {0}, to which its peers do not belong; check `--peers`, or move its data \
+         directory away to add it as a new member"
+    )]
+    OtherCluster(ClusterId),
     #[error("{0}")]
     Waiting(WaitReason),
     #[error("{address} does not agree: {source}")]
@@ -96,7 +101,8 @@ impl ClusterMember {
 
     pub(super) fn status(&self) -> PeerStatus {
         let formation = self.formation.lock();
-        let phase = match self.hello().cluster {
+        // A member with a log is not empty, even if it is still joining. If the store fails, so does `adopt`.
+        let phase = match self.hello().cluster.or_else(|| self.cluster_of_log().ok()?) {
             Some(cluster) => PeerPhase::Member(cluster),
             None => PeerPhase::Empty {
                 seen: formation.seen.clone(),
@@ -115,6 +121,10 @@ impl ClusterMember {
         if self.hello().cluster.is_some() || formation.seen != new.members {
             return Err(CallError::FormationConflict);
         }
+        self.check_log_belongs_to(new.cluster).map_err(|error| match error {
+            FormationError::Store(error) => CallError::storage(error),
+            _ => CallError::FormationConflict,
+        })?;
         self.save_cluster(new.cluster).map_err(CallError::storage)?;
         formation.adopted = Some(new.cluster);
         Ok(Vec::new())
@@ -135,6 +145,7 @@ impl ClusterMember {
         // One id for all attempts. A busy member can try again before its engine reports that the last attempt has
         // succeeded, and another member would then adopt an id that the cluster does not have.
         let new_cluster = ClusterId(getrandom::u64().map_err(StartError::Random)?);
+        let previous_cluster = self.cluster_of_log()?;
         let mut last_reason = String::new();
         let mut logged = Instant::now();
         while !self.has_joined() && self.removal().is_none() {
@@ -144,7 +155,10 @@ impl ClusterMember {
                 (None, peers) => match decide_formation(self.member, &peers) {
                     FormationDecision::Form(members) => self.form(new_cluster, members, &peers).await,
                     FormationDecision::Join { addresses, .. } => self.join_any(&addresses).await,
-                    FormationDecision::Wait(reason) => Err(FormationError::Waiting(reason)),
+                    FormationDecision::Wait(reason) => Err(match (reason, previous_cluster) {
+                        (WaitReason::FormedBy(_), Some(previous)) => FormationError::OtherCluster(previous),
+                        (reason, _) => FormationError::Waiting(reason),
+                    }),
                 },
             };
             if let Err(reason) = attempt.map_err(|error| error.to_string())
@@ -214,6 +228,7 @@ impl ClusterMember {
         members: BTreeSet<MemberId>,
         peers: &[ExpectedPeer],
     ) -> Result<(), FormationError> {
+        self.check_log_belongs_to(cluster)?;
         let mut addresses = BTreeMap::from([(self.member, self.formation.lock().addresses.clone())]);
         let new = NewCluster {
             cluster,
@@ -239,6 +254,8 @@ impl ClusterMember {
             }
             addresses.insert(*member, reported);
         }
+        // Entries may have arrived in the meantime.
+        self.check_log_belongs_to(cluster)?;
         self.save_cluster(cluster)?;
         self.formation.lock().adopted = Some(cluster);
         let others = addresses.iter().filter(|(member, _)| **member != self.member);
@@ -281,6 +298,7 @@ impl ClusterMember {
             .cluster
             .ok_or(ChangeError::NoCluster)
             .map_err(failed)?;
+        self.check_log_belongs_to(cluster)?;
         // This precedes the call, because this member receives the log even if the response is lost.
         self.save_cluster(cluster)?;
         self.formation.lock().adopted = Some(cluster);
@@ -310,6 +328,24 @@ impl ClusterMember {
         self.save_cluster(cluster)?;
         self.links.set_cluster(Some(cluster));
         Ok(())
+    }
+
+    /// Fails if this member has received entries from another cluster, which it can do before it has fully joined.
+    /// Raft would take them for the entries of `cluster` that have the same term and index.
+    fn check_log_belongs_to(&self, cluster: ClusterId) -> Result<(), FormationError> {
+        match self.cluster_of_log()? {
+            Some(own) if own != cluster => Err(FormationError::OtherCluster(own)),
+            _ => Ok(()),
+        }
+    }
+
+    /// The cluster that this member's log comes from; `None` if it has no log.
+    fn cluster_of_log(&self) -> Result<Option<ClusterId>, StoreError> {
+        let store = self.raft.store()?;
+        if !store.has_log()? {
+            return Ok(None);
+        }
+        Ok(store.member()?.and_then(|identity| identity.cluster).map(ClusterId))
     }
 
     /// The cluster ID takes effect once this member has a log. It is saved first, in case the process exits in between.

@@ -5,6 +5,7 @@ mod health;
 mod outage;
 mod test_link;
 
+use std::io::Read;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
@@ -654,6 +655,68 @@ async fn a_restored_member_never_looks_for_a_cluster_to_form() {
         Ok(progress) = reported.wait_for(|progress| matches!(progress, StartProgress::WaitingForMembers(_))) => {
             panic!("{}", *progress);
         }
+    }
+}
+
+/// Returns a stopped member that has received the entry that adds it, which its leader could not commit. Returns
+/// `None` if the leader noticed the loss of its quorum first.
+fn half_joined_member() -> Option<Member> {
+    let members = start_all(2);
+    let leader = leader_index(&members);
+    let mut joining = Member::new();
+    joining.test_link.partition();
+    let _never_ready = joining.start(&[members[leader].address.clone(), joining.address.clone()]);
+    members[leader].create("/old");
+    members[1 - leader].test_link.partition();
+    joining.test_link.repair();
+
+    let deadline = Instant::now() + Duration::from_secs(5);
+    while !contains_text(joining.directory.path(), &joining.address) {
+        if Instant::now() > deadline {
+            return None;
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    joining.kill();
+    Some(joining)
+}
+
+/// Whether a file, or any file below a directory, contains a text near its start. The rest is preallocated space.
+fn contains_text(path: &Path, text: &str) -> bool {
+    if let Ok(entries) = std::fs::read_dir(path) {
+        return entries.flatten().any(|entry| contains_text(&entry.path(), text));
+    }
+    let mut start = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(64 * 1024).read_to_end(&mut start));
+    read.is_ok() && String::from_utf8_lossy(&start).contains(text)
+}
+
+#[test]
+fn a_half_joined_member_does_not_take_its_log_into_another_cluster() {
+    let member = (0..10)
+        .find_map(|_| half_joined_member())
+        .expect("a half-joined member");
+    let other_cluster = start_all(1);
+    let mut wiped = Member::new();
+    let with_wiped_peer = vec![wiped.address.clone(), member.address.clone()];
+    let _never_ready = wiped.start(&with_wiped_peer);
+    for (case, peers) in [
+        ("join", vec![other_cluster[0].address.clone(), member.address.clone()]),
+        ("form", vec![member.address.clone()]),
+        ("form with a wiped peer", with_wiped_peer),
+    ] {
+        runtime().block_on(async {
+            let listener = TestLinkListener(bind(&member.address).await, member.test_link.clone());
+            let cluster = cluster_config(listener, peers);
+            let (progress, mut reported) = tokio::sync::watch::channel(StartProgress::default());
+            let starting = MemberHandle::start_member(config(member.directory.path()), cluster, progress);
+            tokio::select! {
+                started = tokio::time::timeout(WAIT_LIMIT, starting) => {
+                    panic!("{case}: the member does not refuse: {:?}", started.map(|result| result.map(drop)));
+                }
+                Ok(_) = reported.wait_for(|progress| progress.to_string().contains("holds data of cluster")) => {}
+            }
+        });
     }
 }
 
