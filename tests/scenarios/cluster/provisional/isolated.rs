@@ -5,10 +5,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
 use orana_tests::clients::http;
 use orana_tests::faults::peer_network::PeerNetwork;
 use orana_tests::scenario::eventually;
 use orana_tests::{ServerSetup, run_scenario, tier};
+use serde_json::json;
 
 use super::client::Reply::{Done, Rejected, Unknown};
 use super::client::{ClientGroup, LeasedClient, OVER_HTTP, Protocol, Request};
@@ -16,6 +18,7 @@ use super::{LONG_LEASE, MAX_WAIT, ensure_listed, listed, wait_for_list, wait_for
 
 /// Lasts while the proxies begin to drop packets. A member keeps no connection so long that it must send away.
 const SHORT_LEASE: Duration = Duration::from_secs(8);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[tier(basic)]
 fn each_client_is_shed_and_served_when_it_returns() {
@@ -145,5 +148,42 @@ fn the_last_action_of_each_client_decides_after_a_cut() {
         })?;
         renewed_here.move_to(quorum);
         renewed_here.expect(LeasedClient::renew, &[Done])
+    });
+}
+
+#[tier(basic)]
+fn a_client_whose_last_poll_reached_the_isolated_member_is_behind() {
+    run_scenario("provisional-last-poll", 0, |scenario| {
+        let (cluster, network) = PeerNetwork::start_with_protocols(scenario)?;
+        let (followers, leader) = cluster.members.roles()?;
+        let (isolated, majority) = (cluster.ports[followers[0]], cluster.ports[leader]);
+        let api = AdminClient::new(majority.http);
+        let poll = |port| {
+            let request = "GET /nacos/v1/ns/instance/list?namespaceId=dev&serviceName=shop&udpPort=0";
+            eventually(MAX_WAIT, || AdminClient::new(port).expect(200, request, ""))
+        };
+        let ensure_behind = |behind: u64| {
+            let drain = json!({"unresponsive_members": [], "consumers": {"total": 1, "notified": 1 - behind}});
+            ensure_fields(&api.get("drains/127.0.0.1:1")?, drain)?;
+            let clients = json!({"unresponsive_members": [], "clients": [{"behind": behind}]});
+            ensure_fields(&api.get("clients?protocol=nacos")?, clients)
+        };
+        for address in ["127.0.0.1:1", "127.0.0.1:2"] {
+            let instance = json!({"service": "shop", "address": address, "ttl": "1h"});
+            api.expect(201, "POST /v1/instances?namespace=dev", instance)?;
+        }
+        network.drop_packets_of(followers[0])?;
+        wait_for_rejections(isolated)?;
+        api.expect(201, "POST /v1/drains", json!({"address": "127.0.0.1:1"}))?;
+
+        poll(majority.nacos)?;
+        thread::sleep(POLL_INTERVAL);
+        poll(isolated.nacos)?;
+        network.repair();
+        // The first poll must not expire while this waits.
+        eventually(Duration::from_secs(30), || ensure_behind(1))?;
+
+        poll(majority.nacos)?;
+        eventually(MAX_WAIT, || ensure_behind(0))
     });
 }

@@ -10,7 +10,7 @@ use orana_access::Caller;
 use orana_member::panic_policy::Mutex;
 use orana_state::{LeaseId, ServiceDirectory};
 
-use super::clients::{ClientCollector, SubscriptionTarget};
+use super::clients::{ClientCollector, DeliveryReceipt, SubscriptionTarget};
 use super::{ClientKey, ClientLabel, ClientSubscriptions, POLL_TIMEOUT, Subscriber, SubscriberIndex};
 
 /// For the clients that poll. The reads of streams end with their subscriptions.
@@ -209,6 +209,8 @@ impl ListReads {
     }
 
     pub(super) fn collect_clients(&self, collector: &mut ClientCollector<'_>, now: Instant) {
+        let wall_now = orana_member::wall_time();
+        let wall_time_of = |instant| wall_now - now.saturating_duration_since(instant);
         for ((protocol, address, account), reads) in &self.clients.lock().by_client {
             let lists = reads.lists.values();
             let mut lists = lists.filter(|last| reads.is_subscribed(last, now)).peekable();
@@ -218,8 +220,7 @@ impl ListReads {
             let mut client = collector.http_client(*protocol, *address, account.clone());
             client.describe(&reads.label);
             if reads.polls {
-                let age = now.saturating_duration_since(reads.first_read_at);
-                client.set_connection(orana_member::wall_time() - age, None);
+                client.set_connection(wall_time_of(reads.first_read_at), None);
             }
             for last in lists {
                 client.add_subscription(|| {
@@ -232,6 +233,10 @@ impl ListReads {
                         None => SubscriptionTarget::AllApplications,
                     };
                     (subject, Some(last.revision))
+                });
+                client.set_receipt(DeliveryReceipt {
+                    received_at: reads.polls.then(|| wall_time_of(last.at)),
+                    ..DeliveryReceipt::default()
                 });
             }
         }

@@ -3,6 +3,7 @@
 //! A registration belongs to the connection that holds its lease. Without one, it belongs to its host and account: HTTP
 //! clients keep no connection, so nothing else ties their renewals to their polls.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -117,6 +118,12 @@ impl ClientKey {
 }
 
 impl ClientSubscription {
+    /// The time of the last poll, if this is an instance list and its client polls.
+    fn polled_at(&self, client: ClientKind) -> Option<Timestamp> {
+        let is_polled = client == ClientKind::Poll && self.subject.row.kind != UseKind::Listens;
+        self.receipt.received_at.filter(|_| is_polled)
+    }
+
     /// The first missed change counts. If its time is unknown, it is at least as old as the latest one.
     fn is_stale(&self, now: Timestamp) -> bool {
         let is_overdue = self.receipt.pending_since.is_some_and(|at| at + STALE_AFTER <= now);
@@ -541,7 +548,9 @@ impl KnownClient {
                 row.version = None;
             }
             row.version = subscription.receipt.version.or(row.version);
-            row.since = subscription.receipt.received_at;
+            // The last poll does not say since when the client has had this list.
+            let is_polled = subscription.polled_at(self.kind).is_some();
+            row.since = subscription.receipt.received_at.filter(|_| !is_polled);
             if subscription.rejection.is_some() {
                 row.state = Some(UseState::Rejected);
                 row.rejection.clone_from(&subscription.rejection);
@@ -594,14 +603,17 @@ impl KnownClient {
     }
 
     /// A host can poll one list at several members, and a connection can follow several clusters of one service.
-    /// A cluster with instances counts, and then the newest reading.
+    /// A cluster with instances counts first, then the last poll, as it does for drains, and then the newest list.
     fn remove_repeated_subscriptions(&mut self) {
         fn identity(subscription: &ClientSubscription) -> (UseKind, &str, Option<&str>, &str, Option<&str>) {
             let row = &subscription.subject.row;
             let node = subscription.subject.node.as_deref();
             (row.kind, &row.namespace, row.group.as_deref(), &row.name, node)
         }
-        let rank = |one: &ClientSubscription| (one.subject.row.near_match.is_some(), one.is_behind);
+        let rank = |one: &ClientSubscription| {
+            let last_poll_first = Reverse(one.polled_at(self.kind));
+            (one.subject.row.near_match.is_some(), last_poll_first, one.is_behind)
+        };
         self.subscriptions
             .sort_by(|one, other| (identity(one), rank(one)).cmp(&(identity(other), rank(other))));
         self.subscriptions
