@@ -25,6 +25,9 @@ pub struct PropagationCheck {
     /// Start of the current change.
     since: Instant,
     shown: Option<Instant>,
+    /// The end of the call that proved the change visible. An earlier call can still follow the old rules, because
+    /// calls finish out of order, and the first calls of the evidence may have avoided a provider by chance.
+    confirmed: Option<Instant>,
     /// Evidence so far that the change is visible, and the first call that supports it.
     evidence: f64,
     first: Option<Instant>,
@@ -39,6 +42,7 @@ impl PropagationCheck {
             floor: since,
             since,
             shown: Some(since),
+            confirmed: Some(since),
             evidence: 0.0,
             first: None,
         }
@@ -46,7 +50,7 @@ impl PropagationCheck {
 
     /// Starts a change at `since`. The change before must be visible.
     pub fn start_change(&mut self, then: AllowedProviders, since: Instant) {
-        self.floor = self.shown.unwrap_or(self.since);
+        self.floor = self.confirmed.take().unwrap_or(self.since);
         self.before = std::mem::replace(&mut self.now, then);
         self.since = since;
         self.shown = None;
@@ -83,7 +87,7 @@ impl PropagationCheck {
         };
         let (before, now) = (of(&self.before), of(&self.now));
         let (was, is) = (allows(&before, response), allows(&now, response));
-        let late = self.shown.is_some_and(|shown| call.started >= shown);
+        let late = self.confirmed.is_some_and(|confirmed| call.started >= confirmed);
         if !is && (!was || late) {
             bail!(
                 "a call (gray: {}) reached {response:?}, {:?} after a change from {before:?} to {now:?}, visible after {:?}",
@@ -94,6 +98,7 @@ impl PropagationCheck {
         }
         if self.shown.is_none() && call.started >= self.since {
             self.update_evidence(call, &before, &now, was, is);
+            self.confirmed = self.shown.map(|_| call.finished);
         }
         Ok(())
     }
@@ -174,6 +179,7 @@ mod tests {
         }
         verdict.record_call(&at(start, 32, Some(1))).unwrap();
         assert_eq!(verdict.shown_after(), Some(Duration::from_millis(3)));
+        verdict.record_call(&at(start, 4, Some(2))).unwrap();
         assert!(verdict.record_call(&at(start, 33, Some(2))).is_err());
         assert!(verdict.record_call(&at(start, 33, None)).is_err());
     }

@@ -69,8 +69,11 @@ pub(super) async fn credentials(product: &dyn RegistryUnderTest) -> CheckResult 
         format!("it took {:?} to be refused", start.elapsed())
     })?;
     let mut status = backend.connection_status();
+    status.mark_unchanged();
     let mut changes = 0;
-    while let Ok(Ok(())) = timeout(product.notification_time() * 2, status.changed()).await {
+    // A rejected client keeps retrying with backoff, so only the changes within a fixed time count.
+    let end = Instant::now() + product.notification_time() * 2;
+    while let Ok(Ok(())) = timeout(end.saturating_duration_since(Instant::now()), status.changed()).await {
         changes += 1;
         ensure(changes < 5, || {
             format!("the link keeps changing: {:?}", *status.borrow())

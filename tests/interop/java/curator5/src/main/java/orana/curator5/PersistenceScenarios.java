@@ -41,7 +41,8 @@ final class PersistenceScenarios {
             try (PersistentNode node = new PersistentNode(client, CreateMode.EPHEMERAL, false, root + "/node", "mine".getBytes())) {
                 node.start();
                 that("created", node.waitForInitialCreate(10, TimeUnit.SECONDS));
-                Stat first = other.checkExists().forPath(root + "/node");
+                // The other client can be connected to a member that does not have the node yet.
+                Stat first = client.checkExists().forPath(root + "/node");
                 other.delete().forPath(root + "/node");
                 becomes("it comes back after a deletion", 10_000, true, () -> later(other, root + "/node", first));
                 node.setData("changed".getBytes());
