@@ -150,6 +150,35 @@ fn a_drain_outlasts_a_restart_and_waits_for_the_clients_that_poll() {
     });
 }
 
+#[tier(basic)]
+fn a_drain_lets_a_client_with_udp_pushes_poll_again() {
+    const TWO_POLLS_MS: i64 = 13_000;
+    run_scenario("drain-udp", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, SETTINGS)?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let nacos = AdminClient::new(cluster.ports[0].nacos).with("User-Agent: Nacos-Java-Client:v1.4.8");
+        let poll = || nacos.expect(200, "GET /nacos/v1/ns/instance/list?serviceName=shop&udpPort=9", "");
+        let instance = serde_json::json!({"service": "shop", "address": "127.0.0.1:1", "ttl": "1h"});
+        api.expect(201, "POST /v1/instances", instance)?;
+        poll()?;
+        api.command("drain 127.0.0.1:1 --force")?;
+        poll()?;
+
+        let status = eventually(MAX_WAIT, || {
+            let status = api.get("drains/127.0.0.1:1?wait=5s")?;
+            ensure!(status["safe"] == true, "{status}");
+            Ok(status)
+        })?;
+        let time = |field| {
+            status[field]
+                .as_i64()
+                .with_context(|| format!("no `{field}` in {status}"))
+        };
+        ensure!(time("safe_at")? - time("at")? > TWO_POLLS_MS, "{status}");
+        Ok(())
+    });
+}
+
 #[tier(interop)]
 fn a_dead_member_leaves_a_drain_unverified() {
     run_scenario("drain-unverified", 0, |scenario| {

@@ -87,6 +87,8 @@ pub struct SubscriberReport {
     /// The addresses of the members whose clients may be reconnecting or between two polls, for example after a restart,
     /// each with the time until those clients are known again.
     pub members_missing_clients: Vec<(String, Duration)>,
+    /// The addresses of the members that push these lists to Nacos 1.x clients over UDP.
+    pub members_with_udp_clients: Vec<String>,
     /// Whether a member is too busy to let its missing clients subscribe again.
     pub has_overloaded_member: bool,
 }
@@ -105,6 +107,13 @@ struct MemberSubscribers {
 
 fn empty_if_missing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Option<Duration>>, D::Error> {
     Ok(Vec::deserialize(deserializer).unwrap_or_default())
+}
+
+impl ClientSubscriptions {
+    fn gets_udp_pushes(&self) -> bool {
+        let Subscriber { protocol, address, .. } = self.subscriber;
+        protocol == ProtocolKind::Nacos && self.poll_age.is_some() && address.port() != 0
+    }
 }
 
 impl MemberSubscribers {
@@ -271,17 +280,23 @@ impl Catalog {
         let query_time = started.elapsed();
         let mut subscriptions = Vec::new();
         let mut members_missing_clients = Vec::new();
+        let mut members_with_udp_clients = Vec::new();
         let has_overloaded_member = responses.iter().any(|(_, response)| response.is_overloaded);
         for (member, response) in responses {
             if !response.missing_clients_for.is_zero() {
-                members_missing_clients.push((member, response.missing_clients_for));
+                members_missing_clients.push((member.clone(), response.missing_clients_for));
             }
-            subscriptions.extend(response.into_subscriptions());
+            let of_member = response.into_subscriptions();
+            if of_member.iter().any(ClientSubscriptions::gets_udp_pushes) {
+                members_with_udp_clients.push(member);
+            }
+            subscriptions.extend(of_member);
         }
         SubscriberReport {
             by_directory: by_directory(subscriptions, directories.len(), query_time),
             unresponsive_members,
             members_missing_clients,
+            members_with_udp_clients,
             has_overloaded_member,
         }
     }

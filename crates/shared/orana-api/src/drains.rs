@@ -80,7 +80,7 @@ pub struct DrainStatus {
     pub consumers: DrainConsumers,
     /// The addresses of the members that did not respond. `consumers` lacks their clients.
     pub unresponsive_members: Vec<String>,
-    /// The members whose clients have not all reconnected or polled since a restart or another interruption. The drain
+    /// The members whose clients have not all reconnected or polled since an interruption or a UDP push. The drain
     /// waits for them for up to 40 seconds.
     #[serde(default)]
     pub members_missing_clients: Vec<String>,

@@ -25,6 +25,10 @@ use crate::{OperationResult, Operations};
 /// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
 /// moved. The slowest ones are Eureka clients, which need two polls.
 const MAX_MEMBER_WAIT: Duration = Duration::from_secs(70);
+/// How long a Nacos 1.x client can keep a list that it got over UDP. It polls within 10 seconds, but Java's
+/// `HostReactor.UpdateTask` ignores the first response after a push and polls again 3 seconds later. The rest is for
+/// the two requests.
+const UDP_LIST_LIFETIME: Duration = Duration::from_secs(15);
 
 /// This member's observations of each drain, keyed by the zxid that created the drain.
 #[derive(Default)]
@@ -38,7 +42,9 @@ pub(super) struct DrainTimes {
     notified: Option<Notification>,
     /// Since when some member has failed to confirm that.
     unconfirmed_since: Option<Timestamp>,
-    /// The members that were missing clients when `notified` was set.
+    /// When all members were first seen to have applied the drain. None of them pushes an older list after that.
+    applied_everywhere_at: Option<Timestamp>,
+    /// The members whose clients had yet to reconnect or poll when `notified` was set.
     awaited_members: Vec<String>,
     process: ProcessWatch,
 }
@@ -136,8 +142,16 @@ impl DrainTimes {
         if report.unresponsive_members.is_empty() {
             self.unconfirmed_since = None;
             let missing = &report.members_missing_clients;
-            let delay = missing.iter().map(|(_, delay)| *delay).max().unwrap_or_default();
-            self.awaited_members = missing.iter().map(|(member, _)| member.clone()).collect();
+            let mut delay = missing.iter().map(|(_, delay)| *delay).max().unwrap_or_default();
+            let mut awaited = BTreeSet::from_iter(missing.iter().map(|(member, _)| member));
+            // A member that was behind may have pushed an old list after a client's last poll, and the push that
+            // corrects it can be lost.
+            let udp_delay = UDP_LIST_LIFETIME.saturating_sub(now - *self.applied_everywhere_at.get_or_insert(now));
+            if !is_pending && !udp_delay.is_zero() && !report.members_with_udp_clients.is_empty() {
+                delay = delay.max(udp_delay);
+                awaited.extend(&report.members_with_udp_clients);
+            }
+            self.awaited_members = awaited.into_iter().cloned().collect();
             self.notified = (!is_pending).then_some(Notification {
                 at: now + delay,
                 is_verified: true,
@@ -414,6 +428,26 @@ mod tests {
             let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
             assert_eq!(progress.state, expected, "at {second} s");
             assert_eq!(progress.members_missing_clients.is_empty(), second >= 40);
+        }
+    }
+
+    #[test]
+    fn udp_clients_get_time_to_poll_after_the_last_member_has_caught_up() {
+        // The second in which the client polls the new list, the last member catches up, and the wait ends.
+        for (polled, caught_up, notified) in [(0, 0, 15), (9, 0, 15), (1, 20, 35), (18, 0, 18)] {
+            let mut times = DrainTimes::default();
+            for second in 0..=notified {
+                let revision = if second < polled { 9 } else { 10 };
+                let report = SubscriberReport {
+                    members_with_udp_clients: vec!["b:7711".to_owned()],
+                    ..report(&[revision], usize::from(second < caught_up))
+                };
+                let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
+                let case = format!("poll at {polled} s, now {second} s");
+                assert_eq!(progress.state == DrainState::Notifying, second < notified, "{case}");
+                let names_member = (polled.max(caught_up)..notified).contains(&second);
+                assert_eq!(progress.members_missing_clients == ["b:7711"], names_member, "{case}");
+            }
         }
     }
 
