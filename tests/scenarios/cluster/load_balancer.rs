@@ -1,11 +1,13 @@
 //! Nacos gRPC clients that lose their connections, and drains that run while members restart or fail.
 
 use std::collections::BTreeMap;
+use std::io::Write;
+use std::net::TcpStream;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
 use orana_tests::clients::nacos_connection::NacosConnection;
 use orana_tests::clients::protocol_clients::HOST;
 use orana_tests::faults::tcp_proxy::TcpProxy;
@@ -176,6 +178,37 @@ fn a_drain_lets_a_client_with_udp_pushes_poll_again() {
         };
         ensure!(time("safe_at")? - time("at")? > TWO_POLLS_MS, "{status}");
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_drain_waits_for_the_clients_that_have_not_seen_a_deregistration() {
+    run_scenario("drain-deregistered", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[SETTINGS, &[("drain-apply-dubbo", "100ms")]].concat())?;
+        let ports = cluster.ports[0];
+        let [api, nacos, eureka] = [ports.http, ports.nacos, ports.eureka].map(AdminClient::new);
+        let poll = || {
+            nacos.expect(200, "GET /nacos/v1/ns/instance/list?serviceName=shop&udpPort=0", "")?;
+            eureka.expect(200, "GET /eureka/apps", "")
+        };
+        let instance = "/nacos/v1/ns/instance?serviceName=shop&ip=127.0.0.1&port=1";
+        nacos.expect(200, &format!("POST {instance}"), "")?;
+        poll()?;
+        // The drain does not change the list, so a stream never gets the drain's revision.
+        let mut stream = TcpStream::connect(("127.0.0.1", ports.http))?;
+        stream.write_all(b"GET /v1/events?topics=service:shop HTTP/1.0\r\nHost: localhost\r\n\r\n")?;
+        nacos.expect(200, &format!("DELETE {instance}"), "")?;
+
+        api.command("drain 127.0.0.1:1 --force")?;
+        let wait_for = |safe, notified| {
+            let expected = serde_json::json!({"safe": safe, "consumers": {"total": 3, "notified": notified}});
+            eventually(MAX_WAIT, || {
+                ensure_fields(&api.get("drains/127.0.0.1:1")?, expected.clone())
+            })
+        };
+        wait_for(false, 1)?;
+        poll()?;
+        wait_for(true, 3)
     });
 }
 

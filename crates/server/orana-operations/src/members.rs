@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
@@ -19,6 +19,7 @@ use crate::{OperationResult, Operations};
 
 /// The topic of the questions of this crate to other members.
 pub(crate) const TOPIC: &str = "operations";
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
@@ -166,10 +167,19 @@ impl Operations {
 
     /// The rows of all members that answer.
     pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> Vec<T> {
+        self.ask_members_within(query, QUERY_TIMEOUT).await
+    }
+
+    /// The rows of this member, and of the others that answer within `timeout`.
+    pub(crate) async fn ask_members_within<T: DeserializeOwned>(
+        &self,
+        query: &MemberQuery,
+        timeout: Duration,
+    ) -> Vec<T> {
         // All keys are texts, and writing to memory cannot fail.
         let question = serde_json::to_vec(query).unwrap_or_default();
         let mut rows = Vec::new();
-        let responses = self.member.query_members(TOPIC, &question).await;
+        let responses = self.member.query_members_within(TOPIC, &question, timeout).await;
         for response in responses.into_iter().flat_map(|response| response.result) {
             match serde_json::from_slice::<Vec<T>>(&response) {
                 Ok(more) => rows.extend(more),

@@ -33,9 +33,11 @@ use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
-use orana_state::{Address, Area, RecordWrite, RejectionReason, State, Zxid};
+use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
 
+use crate::events::{EventQuery, REMOVALS, StoredEvent};
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
+use crate::members::MemberQuery;
 use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
@@ -52,6 +54,12 @@ pub(crate) use record::DrainRecord;
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
+/// member, poll, and refresh its cache.
+const REMOVAL_LOOKBACK: Duration = Duration::from_mins(3);
+const MAX_RECENT_REMOVALS: usize = 10_000;
+/// An unresponsive member must not delay a drain. The other members have the same events.
+const REMOVAL_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The command that has started the latest drain.
 fn drain_sequence(state: &State) -> Zxid {
@@ -167,6 +175,7 @@ impl Operations {
     ) -> OperationResult<DrainStatus> {
         // A deployment may have just seen the replacement at another member.
         self.catalog.catch_up().await?;
+        let recent_directories = self.recent_directories(caller, target).await?;
         // An attempt is repeated only if a concurrent drain has succeeded, so some drain always makes progress.
         let address = loop {
             // Before the snapshot, whose services then include all drains up to this one.
@@ -175,7 +184,9 @@ impl Operations {
             let snapshot = self.catalog.unrestricted_view().await?;
             let target = target.confined_for(&snapshot, caller);
             let address = target.id();
-            let record = self.decide_drain(&snapshot, caller, &target, request).await?;
+            let record = self
+                .decide_drain(&snapshot, caller, &target, request, &recent_directories)
+                .await?;
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
             let change = target.change(&snapshot, vec![record.save(), next]);
             drop(snapshot);
@@ -197,6 +208,43 @@ impl Operations {
             },
         )
         .await
+    }
+
+    /// The caller's directories that list the target, or did within [`REMOVAL_LOOKBACK`].
+    #[expect(clippy::disallowed_methods, reason = "`may_write` filters by caller")]
+    async fn recent_directories(
+        &self,
+        caller: &Caller,
+        target: &DrainTarget,
+    ) -> OperationResult<Vec<ServiceDirectory>> {
+        // This comes first, so that an instance that leaves during the search is not missed.
+        let snapshot = self.catalog.unrestricted_view().await?;
+        let listed = target
+            .instances(&snapshot)
+            .into_iter()
+            .filter(|(_, instance)| !instance.is_remote());
+        let mut directories = BTreeSet::from_iter(listed.map(|(service, _)| service.id.directory().clone()));
+        drop(snapshot);
+
+        let query = EventQuery {
+            subjects: Vec::from_iter((!target.is_whole_site()).then(|| target.address.to_string())),
+            namespace: target.namespace.as_deref().map(str::to_owned),
+            events: REMOVALS.to_vec(),
+            from: Some(wall_time() - REMOVAL_LOOKBACK),
+            limit: MAX_RECENT_REMOVALS,
+            ..EventQuery::default()
+        };
+        let removals: Vec<StoredEvent<String>> = self
+            .ask_members_within(&MemberQuery::Events(query), REMOVAL_SEARCH_TIMEOUT)
+            .await;
+        for removal in removals.iter().filter(|removal| removal.is_local_provider()) {
+            // A subject also matches a service that has the same name as the host.
+            if target.is_whole_site() || target.address.covers(&removal.address()) {
+                directories.insert(ServiceDirectory::from_stored(&removal.namespace, &removal.directory));
+            }
+        }
+        directories.retain(|directory| caller.may_write(&directory.namespace, &directory.path));
+        Ok(Vec::from_iter(directories))
     }
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
@@ -293,6 +341,7 @@ impl Operations {
         caller: &Caller,
         target: &DrainTarget,
         request: &StartDrain,
+        recent_directories: &[ServiceDirectory],
     ) -> OperationResult<DrainRecord> {
         // Errors name what the request has named.
         let address = target.unconfined().id();
@@ -308,6 +357,7 @@ impl Operations {
             site: self.catalog.site(),
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
             existing,
+            recent_directories,
             dubbo_apply_time: self.config.dubbo_apply_time,
             plain_apply_time: self.config.plain_apply_time,
             now: wall_time(),

@@ -7,13 +7,17 @@ use orana_api::drains::StartDrain;
 use orana_api::{Message, message};
 use orana_catalog::{ServiceKind, Snapshot};
 use orana_core::Timestamp;
-use orana_state::drain;
+use orana_core::registry::tree;
+use orana_state::{ServiceDirectory, drain};
 
 use super::DrainRecord;
 use super::forecast::DrainForecast;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::shorten;
+
+/// Eureka clients poll least often.
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);
 
 /// What a decision depends on, besides the services and the request.
 #[derive(Default)]
@@ -30,6 +34,8 @@ pub(super) struct DrainContext<'a> {
     pub(super) existing: Option<DrainRecord>,
     /// Whether `existing` is outside the author's scopes.
     pub(super) is_foreign: bool,
+    /// The directories in which the address was recently registered at this site.
+    pub(super) recent_directories: &'a [ServiceDirectory],
     pub(super) dubbo_apply_time: Duration,
     pub(super) plain_apply_time: Duration,
     pub(super) now: Timestamp,
@@ -84,6 +90,7 @@ impl DrainRejection {
     }
 }
 
+#[expect(clippy::disallowed_methods, reason = "reads only whether a directory exists")]
 pub(super) fn plan_drain(
     snapshot: &Snapshot,
     target: &DrainTarget,
@@ -115,7 +122,7 @@ pub(super) fn plan_drain(
     });
     // Subscribers may not have learned of an earlier drain of the same address yet.
     let existing = situation.existing.unwrap_or_default();
-    let was_local = existing.concerns_followers();
+    let was_local = existing.concerns_followers() || !situation.recent_directories.is_empty();
     let mut directories = BTreeSet::from_iter(existing.directories);
     let mut record = DrainRecord {
         address: target.address.to_string(),
@@ -124,6 +131,7 @@ pub(super) fn plan_drain(
         by: situation.author.to_owned(),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
         until: request.duration.map(|duration| situation.now + duration.0),
+        former_directories: existing.former_directories,
         applications: existing.applications,
         apply_ms: existing.apply_ms,
         ..DrainRecord::default()
@@ -152,6 +160,25 @@ pub(super) fn plan_drain(
             );
         }
         directories.insert(service.id.directory().clone());
+    }
+    // Subscribers may not have learned of a deregistration yet either.
+    for directory in situation
+        .recent_directories
+        .iter()
+        .filter(|one| !directories.contains(one))
+    {
+        // The instance is gone, so it is unknown whether an application used Dubbo.
+        let mut apply_time = match tree::category_of_directory(&directory.path) {
+            Some(_) => situation.dubbo_apply_time,
+            None => situation.plain_apply_time.max(situation.dubbo_apply_time),
+        };
+        if snapshot.state().directory_changed(directory).is_some() {
+            record.former_directories.insert(directory.clone());
+        } else {
+            // A deleted directory has no revision to compare the subscribers' lists with.
+            apply_time += MAX_POLL_INTERVAL;
+        }
+        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as u64);
     }
     record.directories = Vec::from_iter(directories);
     if let Some(manual_drain) = manual_drain {
@@ -185,7 +212,9 @@ mod tests {
             duration: "1s".parse().ok(),
             ..StartDrain::default()
         };
+        let left = flags.split(' ').filter(|flag| flag.starts_with('/'));
         let situation = DrainContext {
+            recent_directories: &Vec::from_iter(left.map(ServiceDirectory::public)),
             is_limited: flags.contains("limited"),
             is_drainer: flags.contains("drainer"),
             is_foreign: flags.contains("foreign"),
@@ -228,6 +257,27 @@ mod tests {
             ("one:1", "limited foreign", Some(DrainRejection::BeyondScopes)),
         ] {
             assert_eq!(plan(address, flags).err(), expected, "{address} {flags}");
+        }
+    }
+
+    #[test]
+    fn a_drain_waits_for_the_services_that_the_address_has_just_left() {
+        for (address, flags, current, former, apply_ms) in [
+            ("new:1", "force", 0, 0, 0),
+            ("new:1", "force /dubbo/a.C/providers", 0, 1, 5_000),
+            ("new:1", "force /dubbo/a.Deleted/providers", 0, 0, 35_000),
+            ("one:1", "/dubbo/a.B/providers", 1, 0, 5_000),
+            (
+                "one:1",
+                "limited /dubbo/a.B/providers /dubbo/a.C/providers",
+                1,
+                1,
+                5_000,
+            ),
+        ] {
+            let drain = plan(address, flags).unwrap();
+            let actual = (drain.directories.len(), drain.former_directories.len(), drain.apply_ms);
+            assert_eq!(actual, (current, former, apply_ms), "{address} {flags}");
         }
     }
 

@@ -12,7 +12,7 @@ use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
-use orana_state::{Address, Zxid};
+use orana_state::{Address, State, Zxid};
 
 use super::DrainRecord;
 use super::forecast::serving_providers;
@@ -68,6 +68,18 @@ pub(super) struct DrainProgress {
     pub(super) is_verified: bool,
     /// The time at which the wait ends.
     safe_at: Option<Timestamp>,
+}
+
+/// A stream reports the revision of its list, which stays old if the drain has not changed that list.
+pub(super) fn forgive_unchanged_lists(state: &State, drain: &DrainRecord, report: &mut SubscriberReport) {
+    for (directory, subscribers) in drain.awaited_directories().zip(&mut report.by_directory) {
+        let Some(Zxid(changed)) = state.directory_changed(directory) else {
+            continue;
+        };
+        for subscriber in subscribers.iter_mut().filter(|one| one.revision >= changed) {
+            Arc::make_mut(subscriber).revision = i64::MAX;
+        }
+    }
 }
 
 /// The oldest list of each client. A client that follows several services is notified once it has all of their lists.
@@ -207,8 +219,15 @@ fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
 
 impl Operations {
     /// Asks all members for the subscribers of the drained services, and for the reports of other sites.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "reads only the revisions of the drain's own lists"
+    )]
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
-        let report = self.catalog.subscribers(&drain.directories, drain.created.0).await;
+        let directories = Vec::from_iter(drain.awaited_directories().cloned());
+        let mut report = self.catalog.subscribers(&directories, drain.created.0).await;
+        self.member
+            .read(|state| forgive_unchanged_lists(state, drain, &mut report));
         let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
         observations
@@ -261,6 +280,16 @@ impl Operations {
             consumers.missing.extend_from_slice(&follower.consumers.missing);
         }
         consumers.missing.truncate(MAX_LISTED);
+        // The address may have belonged to another team a moment ago.
+        let mut followers = progress.followers;
+        let mut former = drain.former_directories.iter();
+        if !former.all(|directory| caller.sees(&directory.namespace, &directory.path)) {
+            consumers.missing.clear();
+            for follower in &mut followers {
+                follower.consumers.missing.clear();
+                follower.without_provider.clear();
+            }
+        }
         let mut taken_over_by = Vec::new();
         if !self.member.read(LinkRecord::names).is_empty() {
             taken_over_by = sites_taking_over(&self.catalog.view(caller).await?, drain);
@@ -280,7 +309,7 @@ impl Operations {
             safe: state == DrainState::Safe,
             safe_at: progress.safe_at,
             consumers,
-            followers: progress.followers,
+            followers,
             taken_over_by,
             unresponsive_members: progress.unresponsive_members,
             members_missing_clients,

@@ -33,6 +33,10 @@ pub(crate) struct DrainRecord {
     /// The start times of the processes with whose end the drain ends.
     pub(super) processes: BTreeSet<Timestamp>,
     pub(super) directories: Vec<ServiceDirectory>,
+    /// Other directories that the address had just left. The drain waits for their subscribers too, but they do not
+    /// affect what it hides or who may see it. An older member ignores this field.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) former_directories: BTreeSet<ServiceDirectory>,
     pub(super) applications: BTreeSet<String>,
     /// The time that its slowest consumer needs to use a new list.
     pub(super) apply_ms: u64,
@@ -129,14 +133,19 @@ impl DrainRecord {
         self.address == drain::WHOLE_SITE
     }
 
+    /// The directories whose subscribers the drain waits for.
+    pub(super) fn awaited_directories(&self) -> impl Iterator<Item = &ServiceDirectory> {
+        self.directories.iter().chain(&self.former_directories)
+    }
+
     /// Whether the sites that follow this one can have had one of its instances from here.
     pub(super) fn concerns_followers(&self) -> bool {
-        !self.directories.is_empty() && self.remote_site.is_none()
+        self.awaited_directories().next().is_some() && self.remote_site.is_none()
     }
 
     /// The directories of which the caller may have read an instance of this drain.
     pub(super) fn visible_directories<'d>(&'d self, caller: &'d Caller) -> impl Iterator<Item = &'d ServiceDirectory> {
-        self.directories.iter().filter(move |directory| {
+        self.awaited_directories().filter(move |directory| {
             let sees = |path: &str| caller.sees(&directory.namespace, path);
             let mut applications = self.applications.iter();
             sees(&directory.path) || applications.any(|name| sees(&application_path(&directory.path, name)))

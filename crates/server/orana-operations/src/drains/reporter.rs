@@ -10,7 +10,7 @@ use orana_api::TimeSpan;
 use orana_api::client::ApiClient;
 use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
-use orana_catalog::{LinkRecord, ServiceId, Snapshot, SubscriberReport};
+use orana_catalog::{LinkRecord, ServiceId, Snapshot};
 use orana_core::Backoff;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
-use super::progress::DrainTimes;
+use super::progress::{DrainTimes, forgive_unchanged_lists};
 use crate::governance::dry_run::MAX_LISTED;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
@@ -70,18 +70,6 @@ fn exposed_directories(state: &State, drained: Option<&BTreeSet<ServiceDirectory
     };
     exposed.retain(|directory| drain::applies_to(&directory.path) && state.directory_changed(directory).is_some());
     exposed
-}
-
-/// A stream reports the revision of its list, which stays old if the drain has not changed that list.
-fn forgive_unchanged_lists(state: &State, arrived: &DrainRecord, report: &mut SubscriberReport) {
-    for (directory, subscribers) in arrived.directories.iter().zip(&mut report.by_directory) {
-        let Some(Zxid(changed)) = state.directory_changed(directory) else {
-            continue;
-        };
-        for subscriber in subscribers.iter_mut().filter(|one| one.revision >= changed) {
-            Arc::make_mut(subscriber).revision = i64::MAX;
-        }
-    }
 }
 
 /// The first services in these directories in which no instance is serving.

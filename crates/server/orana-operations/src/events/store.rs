@@ -376,7 +376,7 @@ pub(super) fn service_id(namespace: &str, directory: &str, variant: ServiceVaria
 }
 
 impl<T: AsRef<str>> StoredEvent<T> {
-    pub(super) fn address(&self) -> Address<'_> {
+    pub(crate) fn address(&self) -> Address<'_> {
         let host: &str = self.host.as_ref();
         Address::new(host, self.port)
     }
