@@ -106,6 +106,28 @@ fn add_token(site: &TestSite, token: Value) -> Result<AdminClient> {
 }
 
 #[tier(basic)]
+fn a_drain_waits_until_other_sites_have_seen_a_deregistration() {
+    run_scenario("sites-drain-deregistered", 0, |scenario| {
+        let east = start_site(scenario, "east", 1)?;
+        let west = start_site(scenario, "west", 1)?;
+        let instance = json!({"service": "shop", "id": "one", "address": IN_EAST, "ttl": "1h"});
+        east.admin().expect(201, "POST /v1/instances", instance)?;
+        let _link = follow(&west, &east, AddSite::default())?;
+        wait_for_callable(&west, "shop", &[IN_EAST])?;
+        let poll = || AdminClient::new(west.ports().eureka).expect(200, "GET /eureka/apps", "");
+        poll()?;
+
+        east.admin().expect(204, "DELETE /v1/instances/shop/one", "")?;
+        east.command(&format!("drain {IN_EAST} --force"))?;
+        wait_for_drain(&east, IN_EAST, |status| {
+            !status.safe && status.consumers.missing.len() == 1
+        })?;
+        poll()?;
+        wait_for_drain(&east, IN_EAST, |status| status.safe).map(drop)
+    });
+}
+
+#[tier(basic)]
 fn a_drain_waits_for_the_consumers_of_other_sites() {
     run_scenario("sites-drain-wait", 0, |scenario| {
         let east = start_site(scenario, "east", 3)?;

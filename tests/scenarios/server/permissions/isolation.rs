@@ -98,6 +98,31 @@ fn an_account_that_reuses_a_name_does_not_inherit_its_audit_entries() {
 }
 
 #[tier(basic)]
+fn a_drain_does_not_name_the_consumers_of_the_team_that_had_the_address_before() {
+    run_scenario("isolation-reused-address", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &CLOSED)?;
+        let cart = fixture.add_user("cart", "operator", "service:cart")?;
+        let shop = fixture.add_user("shop", "operator", "service:shop")?;
+        register(&cart, "public", "cart", "127.0.9.1")?;
+        for line in [
+            "GET /nacos/v1/ns/instance/list?serviceName=cart&udpPort=0&app=classified",
+            "DELETE /nacos/v1/ns/instance?serviceName=cart&ip=127.0.9.1&port=80",
+        ] {
+            cart.http(cart.ports.nacos).expect(200, line, "")?;
+        }
+        register(&shop, "public", "shop", "127.0.9.1")?;
+
+        let drain = json!({"address": "127.0.9.1:80", "force": true});
+        let for_root = fixture.root.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure!(for_root.to_string().contains("classified"), "{for_root}");
+        let for_shop = shop.api().get("drains/127.0.9.1:80")?;
+        ensure!(!for_shop.to_string().contains("classified"), "{for_shop}");
+        let own = shop.api().expect(201, "POST /v1/drains", &drain)?;
+        ensure_fields(&own, json!({"consumers": {"total": 0}}))
+    });
+}
+
+#[tier(basic)]
 fn teams_that_share_a_namespace_drain_only_their_own_services() {
     run_scenario("isolation-shared-drains", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &CLOSED)?;

@@ -181,7 +181,7 @@ impl DrainTimes {
 fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
     let services = snapshot
         .services()
-        .filter(|service| drain.directories.contains(service.id.directory()));
+        .filter(|service| drain.awaited_directories().any(|one| one == service.id.directory()));
     let mut consumers = services.flat_map(|service| service.registered_consumers.iter());
     let registered = subscriber.lease.and_then(|lease| {
         consumers.find(|consumer| {

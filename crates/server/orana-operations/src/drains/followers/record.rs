@@ -89,7 +89,7 @@ impl FollowerRecord {
     /// Whether the follower can have a copy of a drained instance. A drain waits for no other follower, so an account
     /// cannot delay the drains outside its scopes by claiming to be a site.
     pub(super) fn may_hold_copies(&self, drain: &DrainRecord) -> bool {
-        let mut directories = drain.directories.iter();
+        let mut directories = drain.awaited_directories();
         directories.any(|directory| {
             let mut scopes = self.scopes.iter();
             scopes.any(|scopes| scopes.permit_reading(&directory.namespace, &directory.path))
