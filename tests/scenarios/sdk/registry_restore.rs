@@ -93,8 +93,9 @@ impl RunningProgram {
             node_of(&url),
             "/services/cart/10.0.0.1:20880".to_owned(),
             "/services/web/10.0.0.1:8080".to_owned(),
-            MAPPING.to_owned(),
             format!("/dubbo/metadata/cart/{}", revisions.first().context("no document")?),
+            // Restoring the mapping also rewrites the document a moment later, which could hide a deletion.
+            MAPPING.to_owned(),
         ])
     }
 
