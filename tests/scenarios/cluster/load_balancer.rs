@@ -183,7 +183,17 @@ fn a_drain_lets_a_client_with_udp_pushes_poll_again() {
 
 #[tier(basic)]
 fn a_drain_waits_for_the_clients_that_have_not_seen_a_deregistration() {
-    run_scenario("drain-deregistered", 0, |scenario| {
+    check_drain_after_deregistration("drain-deregistered", None);
+}
+
+#[tier(basic)]
+fn a_drain_waits_for_eureka_clients_if_only_a_disabled_instance_remains() {
+    check_drain_after_deregistration("drain-deregistered-disabled", Some("port=2&enabled=false"));
+}
+
+/// `remaining` holds the Nacos parameters of an instance that stays registered.
+fn check_drain_after_deregistration(name: &str, remaining: Option<&str>) {
+    run_scenario(name, 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[SETTINGS, &[("drain-apply-dubbo", "100ms")]].concat())?;
         let ports = cluster.ports[0];
         let [api, nacos, eureka] = [ports.http, ports.nacos, ports.eureka].map(AdminClient::new);
@@ -193,6 +203,10 @@ fn a_drain_waits_for_the_clients_that_have_not_seen_a_deregistration() {
         };
         let instance = "/nacos/v1/ns/instance?serviceName=shop&ip=127.0.0.1&port=1";
         nacos.expect(200, &format!("POST {instance}"), "")?;
+        if let Some(parameters) = remaining {
+            let line = format!("POST /nacos/v1/ns/instance?serviceName=shop&ip=127.0.0.1&{parameters}");
+            nacos.expect(200, &line, "")?;
+        }
         poll()?;
         // The drain does not change the list, so a stream never gets the drain's revision.
         let mut stream = TcpStream::connect(("127.0.0.1", ports.http))?;

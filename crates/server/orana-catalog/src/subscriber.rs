@@ -357,19 +357,22 @@ impl Catalog {
 
     /// The clients of this member that subscribe to these directories. Blocks.
     pub fn own_subscribers(&self, directories: &[ServiceDirectory]) -> Vec<ClientSubscriptions> {
-        self.own_subscribers_at(directories, 0)
+        self.find_subscribers(directories, false)
     }
 
-    /// `revision` is the change that the caller waits for, or 0. Eureka clients do not depend on an application without
-    /// instances, but such a caller must wait until they have seen the last one leave.
-    fn own_subscribers_at(&self, directories: &[ServiceDirectory], revision: i64) -> Vec<ClientSubscriptions> {
+    /// Eureka clients do not depend on an application without listed instances. They still count if the caller
+    /// `awaits_change`, because they may not have seen the last instance leave.
+    fn find_subscribers(&self, directories: &[ServiceDirectory], awaits_change: bool) -> Vec<ClientSubscriptions> {
         let is_in_eureka_list = |directory: &ServiceDirectory| {
             directory.namespace.is_public() && tree::is_application_directory(&directory.path) && {
                 let listing = self.index.listing(directory);
                 // Polling clients keep a drained instance in their list until they poll again.
                 let is_plain = |instance: &Instance| instance.is_drained && !instance.is_dubbo_application();
-                let is_emptied = revision > 0 && listing.instances().next().is_none();
-                is_emptied || listing.instances().any(is_plain) || !listing.listed(ListReader::Eureka).is_empty()
+                let is_only_dubbo =
+                    listing.instances().next().is_some() && listing.instances().all(Instance::is_dubbo_application);
+                (awaits_change && !is_only_dubbo)
+                    || listing.instances().any(is_plain)
+                    || !listing.listed(ListReader::Eureka).is_empty()
             }
         };
         let mut applications = Vec::new();
@@ -441,7 +444,8 @@ impl MemberQueryHandler for Catalog {
                 return Err(CallError::Behind);
             }
             Query::Subscribers { directories, revision } => {
-                let subscriptions = self.own_subscribers_at(&directories, revision);
+                let awaits_change = revision > 0;
+                let subscriptions = self.find_subscribers(&directories, awaits_change);
                 postcard::to_allocvec(&MemberSubscribers {
                     poll_ages: subscriptions.iter().map(|one| one.poll_age).collect(),
                     subscriptions,

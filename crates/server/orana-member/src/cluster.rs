@@ -47,8 +47,8 @@ use crate::start_progress::StartProgress;
 pub(crate) use report::ConnectionCounter;
 pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
 
-/// Maximum time for a short call.
-pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a member waits for another member's response to an ordinary call.
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time after which a member counts as frozen. Its successor must be asked soon.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time for a member to report its load. The list of the members must not wait for a frozen one.

@@ -32,7 +32,9 @@ mod watches;
 pub use cluster::fingerprint::MemberFingerprint;
 pub use cluster::membership;
 pub use cluster::shedding::TrackedConnection;
-pub use cluster::{ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
+pub use cluster::{
+    CALL_TIMEOUT, ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary,
+};
 pub use config::MemberConfig;
 pub use error::{EngineError, LeaderError, MemberError, MemberFailure, SizeViolation, StartError, UnknownOutcome};
 pub use health::{MAX_CLOCK_SKEW, StateCheck, StateDigest, UnfitReason};

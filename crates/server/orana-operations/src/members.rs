@@ -9,7 +9,7 @@ use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHea
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::peer::CallError;
-use orana_member::{MemberQueryHandler, MemberSummary, StateCheck, wall_time};
+use orana_member::{CALL_TIMEOUT, MemberQueryHandler, MemberSummary, StateCheck, wall_time};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,6 @@ use crate::{OperationResult, Operations};
 
 /// The topic of the questions of this crate to other members.
 pub(crate) const TOPIC: &str = "operations";
-const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
@@ -167,7 +166,7 @@ impl Operations {
 
     /// The rows of all members that answer.
     pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> Vec<T> {
-        self.ask_members_within(query, QUERY_TIMEOUT).await
+        self.ask_members_within(query, CALL_TIMEOUT).await
     }
 
     /// The rows of this member, and of the others that answer within `timeout`.

@@ -8,11 +8,13 @@ use orana_tests::clients::http;
 use orana_tests::clients::nacos_connection::NacosConnection;
 use orana_tests::clients::raw_client::RawClient;
 use orana_tests::clients::registry_client::DubboRegistryClient;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use orana_wire::dubbo::JavaPackage;
 use orana_wire::nacos::Instance;
 use orana_wire::nacos::naming::{InstanceRequest, NacosServiceKey, RegisterOp};
+use orana_wire::zookeeper::ClientRequest;
 use serde_json::{Value, json};
 
 use super::client::{PermissionsClient, create_node};
@@ -200,6 +202,69 @@ fn a_drainer_drains_only_its_own_application_in_each_protocol() {
         let elsewhere = add_drainer(&fixture, &["shop", "namespace:dev"])?.api();
         elsewhere.expect(403, "POST /v1/drains", forced_drain("10.9.1.1:1"))?;
         Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_drainer_waits_for_interfaces_that_its_provider_has_just_left_or_joined() {
+    run_scenario("permissions-drainer-deregistered", 0, |scenario| {
+        const ADDRESS: &str = "127.0.9.1:1";
+        let fixture = PermissionsFixture::start(scenario, &[&REMOTE[..], &[("drain-apply-dubbo", "100ms")]].concat())?;
+        let drainer = add_drainer(&fixture, &["shop"])?.api();
+        let mut provider = fixture.add_user("provider", "client", "")?.zookeeper()?;
+        let mut stranger = fixture.add_user("stranger", "client", "")?.zookeeper()?;
+        let node = |interface: &str| registration_path(interface, ADDRESS, "application=shop&timestamp=1700000000000");
+        let register = |session: &mut RawClient, interface: &str| {
+            ensure!(
+                session
+                    .call(&requests::create(&node(interface), b"", NodeMode::Ephemeral))?
+                    .is_ok()
+            );
+            Ok(())
+        };
+        let subscribe = |consumer: &mut RawClient, interface: &str| {
+            let directory = format!("/dubbo/{interface}/providers");
+            ensure!(
+                consumer
+                    .call(&ClientRequest::GetChildren(requests::with_watch(&directory)))?
+                    .is_ok()
+            );
+            Ok(())
+        };
+        register(&mut provider, "a.Kept")?;
+        let mut consumers = Vec::new();
+        for (session, interface) in [(&mut provider, "a.Left"), (&mut stranger, "a.Foreign")] {
+            register(session, interface)?;
+            let mut consumer = fixture.root.zookeeper()?;
+            subscribe(&mut consumer, interface)?;
+            consumers.push(consumer);
+            ensure!(session.call(&requests::delete(&node(interface)))?.is_ok());
+        }
+
+        let started = drainer.expect(201, "POST /v1/drains", forced_drain(ADDRESS))?;
+        ensure_fields(
+            &started,
+            json!({"safe": false, "consumers": {"total": 1, "notified": 0}}),
+        )?;
+        subscribe(&mut consumers[0], "a.Left")?;
+        ensure_fields(
+            &drainer.get(&format!("drains/{ADDRESS}?wait=20s"))?,
+            json!({"safe": true}),
+        )?;
+
+        // The drain does not hide a service that the provider joins later, so a second request has to start over.
+        register(&mut provider, "a.Late")?;
+        subscribe(&mut consumers[1], "a.Late")?;
+        let extended = drainer.expect(201, "POST /v1/drains", forced_drain(ADDRESS))?;
+        ensure_fields(
+            &extended,
+            json!({"safe": false, "consumers": {"total": 2, "notified": 1}}),
+        )?;
+        subscribe(&mut consumers[1], "a.Late")?;
+        ensure_fields(
+            &drainer.get(&format!("drains/{ADDRESS}?wait=20s"))?,
+            json!({"safe": true}),
+        )
     });
 }
 

@@ -15,6 +15,7 @@ mod plan;
 mod preview;
 mod process_exit;
 mod progress;
+mod recent_directories;
 mod record;
 mod reporter;
 mod target;
@@ -35,9 +36,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
 use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
 
-use crate::events::{EventQuery, REMOVALS, StoredEvent};
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
-use crate::members::MemberQuery;
 use crate::operations::record_change;
 use crate::search_words::SearchWords;
 use crate::{OperationError, OperationResult, Operations};
@@ -54,12 +53,6 @@ pub(crate) use record::DrainRecord;
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
-/// member, poll, and refresh its cache.
-const REMOVAL_LOOKBACK: Duration = Duration::from_mins(3);
-const MAX_RECENT_REMOVALS: usize = 10_000;
-/// An unresponsive member must not delay a drain. The other members have the same events.
-const REMOVAL_SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The command that has started the latest drain.
 fn drain_sequence(state: &State) -> Zxid {
@@ -208,43 +201,6 @@ impl Operations {
             },
         )
         .await
-    }
-
-    /// The caller's directories that list the target, or did within [`REMOVAL_LOOKBACK`].
-    #[expect(clippy::disallowed_methods, reason = "`may_write` filters by caller")]
-    async fn recent_directories(
-        &self,
-        caller: &Caller,
-        target: &DrainTarget,
-    ) -> OperationResult<Vec<ServiceDirectory>> {
-        // This comes first, so that an instance that leaves during the search is not missed.
-        let snapshot = self.catalog.unrestricted_view().await?;
-        let listed = target
-            .instances(&snapshot)
-            .into_iter()
-            .filter(|(_, instance)| !instance.is_remote());
-        let mut directories = BTreeSet::from_iter(listed.map(|(service, _)| service.id.directory().clone()));
-        drop(snapshot);
-
-        let query = EventQuery {
-            subjects: Vec::from_iter((!target.is_whole_site()).then(|| target.address.to_string())),
-            namespace: target.namespace.as_deref().map(str::to_owned),
-            events: REMOVALS.to_vec(),
-            from: Some(wall_time() - REMOVAL_LOOKBACK),
-            limit: MAX_RECENT_REMOVALS,
-            ..EventQuery::default()
-        };
-        let removals: Vec<StoredEvent<String>> = self
-            .ask_members_within(&MemberQuery::Events(query), REMOVAL_SEARCH_TIMEOUT)
-            .await;
-        for removal in removals.iter().filter(|removal| removal.is_local_provider()) {
-            // A subject also matches a service that has the same name as the host.
-            if target.is_whole_site() || target.address.covers(&removal.address()) {
-                directories.insert(ServiceDirectory::from_stored(&removal.namespace, &removal.directory));
-            }
-        }
-        directories.retain(|directory| caller.may_write(&directory.namespace, &directory.path));
-        Ok(Vec::from_iter(directories))
     }
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.

@@ -12,6 +12,7 @@ use orana_state::{ServiceDirectory, drain};
 
 use super::DrainRecord;
 use super::forecast::DrainForecast;
+use super::record::Extension;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::shorten;
@@ -90,7 +91,6 @@ impl DrainRejection {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "reads only whether a directory exists")]
 pub(super) fn plan_drain(
     snapshot: &Snapshot,
     target: &DrainTarget,
@@ -121,7 +121,7 @@ pub(super) fn plan_drain(
         request.until_exit && existing.processes.is_empty() && existing.until.is_none_or(|end| end > situation.now)
     });
     // Subscribers may not have learned of an earlier drain of the same address yet.
-    let existing = situation.existing.unwrap_or_default();
+    let existing = situation.existing.clone().unwrap_or_default();
     let was_local = existing.concerns_followers() || !situation.recent_directories.is_empty();
     let mut directories = BTreeSet::from_iter(existing.directories);
     let mut record = DrainRecord {
@@ -131,7 +131,6 @@ pub(super) fn plan_drain(
         by: situation.author.to_owned(),
         reason: shorten(&request.reason.as_deref().unwrap_or_default()),
         until: request.duration.map(|duration| situation.now + duration.0),
-        former_directories: existing.former_directories,
         applications: existing.applications,
         apply_ms: existing.apply_ms,
         ..DrainRecord::default()
@@ -161,26 +160,8 @@ pub(super) fn plan_drain(
         }
         directories.insert(service.id.directory().clone());
     }
-    // Subscribers may not have learned of a deregistration yet either.
-    for directory in situation
-        .recent_directories
-        .iter()
-        .filter(|one| !directories.contains(one))
-    {
-        // The instance is gone, so it is unknown whether an application used Dubbo.
-        let mut apply_time = match tree::category_of_directory(&directory.path) {
-            Some(_) => situation.dubbo_apply_time,
-            None => situation.plain_apply_time.max(situation.dubbo_apply_time),
-        };
-        if snapshot.state().directory_changed(directory).is_some() {
-            record.former_directories.insert(directory.clone());
-        } else {
-            // A deleted directory has no revision to compare the subscribers' lists with.
-            apply_time += MAX_POLL_INTERVAL;
-        }
-        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as u64);
-    }
     record.directories = Vec::from_iter(directories);
+    plan_wait(&mut record, snapshot, &situation);
     if let Some(manual_drain) = manual_drain {
         record.by = manual_drain.by;
         record.reason = manual_drain.reason;
@@ -188,6 +169,51 @@ pub(super) fn plan_drain(
         record.processes.clear();
     }
     Ok(record)
+}
+
+/// Adds the services that the address has just left, and decides whether an existing drain has to start over.
+#[expect(clippy::disallowed_methods, reason = "reads only whether a directory exists")]
+fn plan_wait(record: &mut DrainRecord, snapshot: &Snapshot, situation: &DrainContext<'_>) {
+    let existing = situation.existing.clone().unwrap_or_default();
+    let recent = situation.recent_directories.iter().chain(&existing.former_directories);
+    record.former_directories = recent
+        .filter(|one| !record.directories.contains(one))
+        .cloned()
+        .collect();
+
+    // A confined drain does not hide the address in services that it joins later.
+    let starts_over = existing.owner.is_some()
+        && (record.directories != existing.directories || record.former_directories != existing.former_directories);
+    record.extended = if starts_over {
+        Some(Extension::ByLastChange)
+    } else {
+        existing.extended.map(|_| Extension::AtRevision(existing.created.0))
+    };
+
+    // A wait in progress keeps tracking the subscribers of a directory that was deleted in the meantime.
+    let is_tracked = |directory: &ServiceDirectory| {
+        !starts_over
+            && !existing.deleted_directories.contains(directory)
+            && existing.awaited_directories().any(|one| one == directory)
+    };
+    let is_deleted = |directory: &ServiceDirectory| snapshot.state().directory_changed(directory).is_none();
+    let awaited = record.awaited_directories();
+    record.deleted_directories = awaited
+        .filter(|one| is_deleted(one) && !is_tracked(one))
+        .cloned()
+        .collect();
+
+    for directory in record.former_directories.union(&record.deleted_directories) {
+        // The instance is gone, so it is unknown whether an application used Dubbo.
+        let mut apply_time = match tree::category_of_directory(&directory.path) {
+            Some(_) => situation.dubbo_apply_time,
+            None => situation.plain_apply_time.max(situation.dubbo_apply_time),
+        };
+        if record.deleted_directories.contains(directory) {
+            apply_time += MAX_POLL_INTERVAL;
+        }
+        record.apply_ms = record.apply_ms.max(apply_time.as_millis() as u64);
+    }
 }
 
 #[cfg(test)]
@@ -265,7 +291,7 @@ mod tests {
         for (address, flags, current, former, apply_ms) in [
             ("new:1", "force", 0, 0, 0),
             ("new:1", "force /dubbo/a.C/providers", 0, 1, 5_000),
-            ("new:1", "force /dubbo/a.Deleted/providers", 0, 0, 35_000),
+            ("new:1", "force /dubbo/a.Deleted/providers", 0, 1, 35_000),
             ("one:1", "/dubbo/a.B/providers", 1, 0, 5_000),
             (
                 "one:1",
@@ -278,6 +304,33 @@ mod tests {
             let drain = plan(address, flags).unwrap();
             let actual = (drain.directories.len(), drain.former_directories.len(), drain.apply_ms);
             assert_eq!(actual, (current, former, apply_ms), "{address} {flags}");
+            assert_eq!(
+                drain.deleted_directories.len(),
+                flags.matches("Deleted").count(),
+                "{flags}"
+            );
+        }
+    }
+
+    #[test]
+    fn only_a_confined_drain_that_gains_a_service_starts_over() {
+        use Extension::{AtRevision, ByLastChange};
+        const LEFT: &str = "/dubbo/a.C/providers";
+        for (owner, before, flags, expected) in [
+            (Some("shop"), None, LEFT, None),
+            (Some("shop"), None, "", None),
+            (Some("shop"), None, "/dubbo/a.D/providers", Some(ByLastChange)),
+            (Some("shop"), Some(ByLastChange), LEFT, Some(AtRevision(9))),
+            (None, None, "/dubbo/a.D/providers", None),
+        ] {
+            let existing = DrainRecord {
+                owner: owner.map(str::to_owned),
+                extended: before,
+                created: orana_state::Zxid(9),
+                ..plan("one:1", LEFT).unwrap()
+            };
+            let drain = plan_after(Some(existing), "one:1", flags).unwrap();
+            assert_eq!(drain.extended, expected, "{owner:?} {before:?} {flags}");
         }
     }
 

@@ -12,7 +12,7 @@ use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
-use orana_state::{Address, State, Zxid};
+use orana_state::{Address, ServiceDirectory, State, Zxid};
 
 use super::DrainRecord;
 use super::forecast::serving_providers;
@@ -46,6 +46,8 @@ pub(super) struct DrainTimes {
     applied_everywhere_at: Option<Timestamp>,
     /// The members whose clients had yet to reconnect or poll when `notified` was set.
     awaited_members: Vec<String>,
+    /// The first revision of each list that this member has seen since the drain started. It no longer has the address.
+    clean_revisions: BTreeMap<ServiceDirectory, Zxid>,
     process: ProcessWatch,
 }
 
@@ -70,16 +72,12 @@ pub(super) struct DrainProgress {
     safe_at: Option<Timestamp>,
 }
 
-/// A stream reports the revision of its list, which stays old if the drain has not changed that list.
-pub(super) fn forgive_unchanged_lists(state: &State, drain: &DrainRecord, report: &mut SubscriberReport) {
-    for (directory, subscribers) in drain.awaited_directories().zip(&mut report.by_directory) {
-        let Some(Zxid(changed)) = state.directory_changed(directory) else {
-            continue;
-        };
-        for subscriber in subscribers.iter_mut().filter(|one| one.revision >= changed) {
-            Arc::make_mut(subscriber).revision = i64::MAX;
-        }
-    }
+/// The last change of each awaited directory that exists.
+pub(super) fn list_revisions(state: &State, drain: &DrainRecord) -> BTreeMap<ServiceDirectory, Zxid> {
+    let directories = drain.awaited_directories();
+    directories
+        .filter_map(|directory| Some((directory.clone(), state.directory_changed(directory)?)))
+        .collect()
 }
 
 /// The oldest list of each client. A client that follows several services is notified once it has all of their lists.
@@ -97,6 +95,28 @@ fn oldest_lists(by_directory: Vec<Vec<Arc<Subscriber>>>) -> Vec<Arc<Subscriber>>
 }
 
 impl DrainTimes {
+    /// Counts subscribers as notified if their list is older than the drain but already lacks the address. A stream
+    /// reports the revision of its list, so it would never catch up with a drain that has not changed that list.
+    pub(super) fn accept_clean_lists(
+        &mut self,
+        drain: &DrainRecord,
+        list_revisions: BTreeMap<ServiceDirectory, Zxid>,
+        report: &mut SubscriberReport,
+    ) {
+        for (directory, revision) in list_revisions {
+            self.clean_revisions.entry(directory).or_insert(revision);
+        }
+        for (directory, subscribers) in drain.awaited_directories().zip(&mut report.by_directory) {
+            let is_deleted = drain.deleted_directories.contains(directory);
+            let clean = self.clean_revisions.get(directory).unwrap_or(&drain.created);
+            for subscriber in subscribers.iter_mut().filter(|one| one.revision < drain.created.0) {
+                if is_deleted || subscriber.revision >= clean.0 {
+                    Arc::make_mut(subscriber).revision = drain.created.0;
+                }
+            }
+        }
+    }
+
     pub(super) fn progress(
         &mut self,
         drain: &DrainRecord,
@@ -226,14 +246,12 @@ impl Operations {
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
         let directories = Vec::from_iter(drain.awaited_directories().cloned());
         let mut report = self.catalog.subscribers(&directories, drain.created.0).await;
-        self.member
-            .read(|state| forgive_unchanged_lists(state, drain, &mut report));
+        let revisions = self.member.read(|state| list_revisions(state, drain));
         let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
-        observations
-            .entry(drain.created)
-            .or_default()
-            .progress(drain, report, followers, wall_time())
+        let times = observations.entry(drain.created).or_default();
+        times.accept_clean_lists(drain, revisions, &mut report);
+        times.progress(drain, report, followers, wall_time())
     }
 
     /// The subscribers at this site.
@@ -426,6 +444,35 @@ mod tests {
             (700, [10, 11], 1, DrainState::Safe),
             (800, [9, 11], 0, DrainState::Notifying),
         ]);
+    }
+
+    #[test]
+    fn a_list_without_the_address_stays_good_enough_when_its_service_changes_again() {
+        let directory = ServiceDirectory::public("/services/shop");
+        for (held, changes, is_deleted, is_notified) in [
+            (7, [Some(7), Some(12), None], false, true),
+            (6, [Some(7), Some(12), None], false, false),
+            (7, [None, None, Some(12)], false, false),
+            (6, [None, None, Some(12)], true, true),
+        ] {
+            let drain = DrainRecord {
+                former_directories: [directory.clone()].into(),
+                deleted_directories: BTreeSet::from_iter(is_deleted.then(|| directory.clone())),
+                ..drain()
+            };
+            let mut times = DrainTimes::default();
+            for changed in changes {
+                let mut report = report(&[held], 0);
+                let revisions = BTreeMap::from_iter(changed.map(|revision| (directory.clone(), Zxid(revision))));
+                times.accept_clean_lists(&drain, revisions, &mut report);
+                let progress = times.progress(&drain, report, Vec::new(), Timestamp::UNIX_EPOCH);
+                assert_eq!(
+                    progress.behind.is_empty(),
+                    is_notified,
+                    "{held} after {changed:?} of {changes:?}"
+                );
+            }
+        }
     }
 
     #[test]

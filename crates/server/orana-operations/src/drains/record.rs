@@ -37,6 +37,14 @@ pub(crate) struct DrainRecord {
     /// affect what it hides or who may see it. An older member ignores this field.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) former_directories: BTreeSet<ServiceDirectory>,
+    /// The awaited directories that no longer existed. They have no revision to compare lists with, so a longer
+    /// apply time covers their subscribers at this site.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) deleted_directories: BTreeSet<ServiceDirectory>,
+    /// Set if a repeated request has added services that the drain did not hide before. It replaces `created`, so that
+    /// the wait starts over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) extended: Option<Extension>,
     pub(super) applications: BTreeSet<String>,
     /// The time that its slowest consumer needs to use a new list.
     pub(super) apply_ms: u64,
@@ -46,6 +54,15 @@ pub(crate) struct DrainRecord {
     pub(crate) changed: Zxid,
     #[serde(skip)]
     pub(super) at: Timestamp,
+}
+
+/// The command that last added services to a drain.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Extension {
+    /// The command that wrote this record, which cannot know its own revision in advance.
+    ByLastChange,
+    AtRevision(i64),
 }
 
 /// All records in the area of drains.
@@ -75,7 +92,11 @@ impl DrainRecord {
             address: name.address.to_owned(),
             namespace: name.namespace.map(NamespaceId::from_stored),
             owner: name.owner.map(str::to_owned),
-            created: record.created,
+            created: match stored.extended {
+                None => record.created,
+                Some(Extension::ByLastChange) => record.changed,
+                Some(Extension::AtRevision(revision)) => Zxid(revision),
+            },
             changed: record.changed,
             at: record.changed_at,
             ..stored

@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
-use super::progress::{DrainTimes, forgive_unchanged_lists};
+use super::progress::{DrainTimes, list_revisions};
 use crate::governance::dry_run::MAX_LISTED;
 use crate::{OperationError, OperationResult, Operations, shorten};
 
@@ -113,7 +113,8 @@ impl FollowedDrain {
         }
         let Operations { catalog, member, .. } = operations;
         let mut subscribers = catalog.subscribers(&arrived.directories, arrived.created.0).await;
-        member.read(|state| forgive_unchanged_lists(state, arrived, &mut subscribers));
+        let revisions = member.read(|state| list_revisions(state, arrived));
+        self.times.accept_clean_lists(arrived, revisions, &mut subscribers);
         let lists = arrived.directories.iter().zip(&subscribers.by_directory);
         let followed: Vec<&ServiceDirectory> = lists
             .filter(|(_, subscribers)| !subscribers.is_empty())

@@ -16,6 +16,7 @@ use crate::cluster::Site;
 use crate::model::Time;
 use crate::model::disturbances::{Fault, PROPAGATION};
 use crate::model::history::{Drain, History, Overrides, Provider, with_history};
+use crate::model::instances::MAX_SILENCE;
 use crate::model::names::{DEPLOYER, InstanceId, Protocol, Service, Team, Topic};
 use crate::model::register::{Outcome, Register};
 use crate::os::clock::now;
@@ -61,7 +62,11 @@ pub(crate) async fn operate(site: Rc<Site>, service: Service, end: Time) {
         // Each command of the CLI opens a new connection.
         operator.console = site.console(service.team());
         match pick(&site.plan.operations) {
-            Operation::Drain => operator.drain(instance).await,
+            Operation::Drain => match operator.just_stopped().filter(|_| one_in(3)) {
+                // An address without instances can only be drained by force.
+                Some(stopped) => operator.drain(stopped, true).await,
+                None => operator.drain(instance, one_in(4)).await,
+            },
             Operation::Disable => {
                 let is_enabled = !one_in(3);
                 operator
@@ -114,8 +119,19 @@ impl Operator {
         self.record(instance, &action, &reply);
     }
 
-    async fn drain(&mut self, instance: InstanceId) {
-        let (sent, is_forced) = (now(), one_in(4));
+    /// An instance that polling consumers may still list, although its provider has stopped.
+    fn just_stopped(&self) -> Option<InstanceId> {
+        with_history(|history| {
+            let providers = history.providers.iter();
+            let recent = providers.filter(|provider| provider.stopped.is_some_and(|at| now() < at + MAX_SILENCE));
+            recent
+                .map(|provider| provider.instance)
+                .find(|instance| (instance.site, instance.service) == (self.site.id, self.service))
+        })
+    }
+
+    async fn drain(&mut self, instance: InstanceId, is_forced: bool) {
+        let sent = now();
         // An administrator's drain would also cover what the hostile account has registered at the address.
         if self.site.plan.hostile.is_some() {
             self.console.http.route.user = Some(DEPLOYER);
