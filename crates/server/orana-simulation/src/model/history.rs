@@ -64,7 +64,7 @@ pub(crate) struct Provider {
     pub(crate) heartbeats: Vec<Contact>,
     /// When it has given up the connection or the session that owned its registration.
     pub(crate) lease_losses: Vec<Time>,
-    /// Whether its registration still belongs to an earlier connection, because its redo timer has not fired yet.
+    /// Whether its registration still belongs to an earlier connection, because it has not registered again yet.
     pub(crate) is_awaiting_redo: bool,
     /// Until when a request that it has given up on may still take effect.
     pub(crate) in_doubt_until: Time,

@@ -223,7 +223,10 @@ impl ProviderProcess {
             }
             match reply {
                 Ok(Some(contact)) => self.record(|provider| provider.heartbeats.push(contact)),
-                Ok(None) => return note(self.topic(), self.describe("has to register again")),
+                Ok(None) => {
+                    self.record(|provider| provider.is_awaiting_redo = true);
+                    return note(self.topic(), self.describe("has to register again"));
+                }
                 Err(failure) => record_failure(self.topic(), &self.describe("sends a heartbeat"), &failure),
             }
         }
