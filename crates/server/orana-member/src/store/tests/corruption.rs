@@ -434,7 +434,15 @@ fn a_missing_page_in_the_last_batch_is_an_incomplete_write() -> TestResult {
 
 #[test]
 fn a_log_that_ends_before_the_marker_is_rejected() -> TestResult {
-    let image = image_after_kill()?;
+    let (directory, image) = (TempDir::new()?, TempDir::new()?);
+    let (store, _) = open_small(directory.path())?;
+    // These entries fit in one memtable, so no table can make up for a truncated journal.
+    for index in 0..40 {
+        append(&store, index..index + 1)?;
+    }
+    store.flush()?;
+    store.flush_marker()?;
+    copy_consistently(directory.path(), image.path())?;
     let journal = journal_of(image.path())?;
     let used = used_bytes(&journal)?;
     for part in 0..20 {
