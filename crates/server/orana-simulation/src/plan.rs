@@ -39,6 +39,8 @@ pub(crate) struct Plan {
     pub(crate) has_redo_timer: bool,
     /// Whether the account of the Eureka consumers sees only some services. Only with `has_auth`.
     pub(crate) has_scoped_pollers: bool,
+    /// Whether operators also drain addresses whose provider has just stopped.
+    pub(crate) has_late_drains: bool,
 }
 
 /// The permissions of the hostile account, which is always an operator of its sandbox.
@@ -122,6 +124,7 @@ impl Plan {
             hostile: None,
             has_redo_timer: false,
             has_scoped_pollers: false,
+            has_late_drains: false,
         };
         plan.hostile = (plan.has_auth && one_in(2)).then(|| HostileAccount {
             shares_namespace: one_in(2),
@@ -132,6 +135,7 @@ impl Plan {
         independently(|| {
             plan.has_redo_timer = one_in(4);
             plan.has_scoped_pollers = plan.has_auth && one_in(2);
+            plan.has_late_drains = one_in(2);
         });
         plan
     }

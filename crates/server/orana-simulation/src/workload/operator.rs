@@ -62,7 +62,10 @@ pub(crate) async fn operate(site: Rc<Site>, service: Service, end: Time) {
         // Each command of the CLI opens a new connection.
         operator.console = site.console(service.team());
         match pick(&site.plan.operations) {
-            Operation::Drain => match operator.just_stopped().filter(|_| one_in(3)) {
+            Operation::Drain => match operator
+                .just_stopped()
+                .filter(|_| site.plan.has_late_drains && one_in(3))
+            {
                 // An address without instances can only be drained by force.
                 Some(stopped) => operator.drain(stopped, true).await,
                 None => operator.drain(instance, one_in(4)).await,
