@@ -128,6 +128,39 @@ fn a_drain_waits_until_other_sites_have_seen_a_deregistration() {
 }
 
 #[tier(basic)]
+fn in_a_mixed_application_only_the_drain_of_a_plain_instance_waits_for_eureka_clients() {
+    run_scenario("sites-drain-mixed", 0, |scenario| {
+        let east = start_site(scenario, "east", 1)?;
+        let west = start_site(scenario, "west", 1)?;
+        let plain = json!({"service": "shop", "id": "plain", "address": IN_EAST, "ttl": "1h"});
+        east.admin().expect(201, "POST /v1/instances", plain)?;
+        let dubbo = ["10.1.0.6:20880", "10.1.0.7:20880"];
+        for address in dubbo {
+            let metadata = json!({"dubbo.metadata.revision": "1f", "dubbo.metadata.storage-type": "local"});
+            let instance = json!({"service": "shop", "address": address, "ttl": "1h", "metadata": metadata});
+            east.admin().expect(201, "POST /v1/instances", instance)?;
+        }
+        let _link = follow(&west, &east, AddSite::default())?;
+        wait_for_callable(&west, "shop", &[IN_EAST, dubbo[0], dubbo[1]])?;
+        let poll = |site: &TestSite| AdminClient::new(site.ports().eureka).expect(200, "GET /eureka/apps", "");
+        poll(&east)?;
+        poll(&west)?;
+
+        east.command(&format!("drain {}", dubbo[0]))?;
+        wait_for_drain(&east, dubbo[0], |status| status.safe)?;
+
+        east.command(&format!("drain {IN_EAST} --force"))?;
+        east.admin().expect(204, "DELETE /v1/instances/shop/plain", "")?;
+        wait_for_drain(&east, IN_EAST, |status| {
+            !status.safe && status.consumers.missing.len() == 2
+        })?;
+        poll(&east)?;
+        poll(&west)?;
+        wait_for_drain(&east, IN_EAST, |status| status.safe).map(drop)
+    });
+}
+
+#[tier(basic)]
 fn a_drain_waits_for_the_consumers_of_other_sites() {
     run_scenario("sites-drain-wait", 0, |scenario| {
         let east = start_site(scenario, "east", 3)?;

@@ -368,11 +368,7 @@ impl Catalog {
                 let listing = self.index.listing(directory);
                 // Polling clients keep a drained instance in their list until they poll again.
                 let is_plain = |instance: &Instance| instance.is_drained && !instance.is_dubbo_application();
-                let is_only_dubbo =
-                    listing.instances().next().is_some() && listing.instances().all(Instance::is_dubbo_application);
-                (awaits_change && !is_only_dubbo)
-                    || listing.instances().any(is_plain)
-                    || !listing.listed(ListReader::Eureka).is_empty()
+                awaits_change || listing.instances().any(is_plain) || !listing.listed(ListReader::Eureka).is_empty()
             }
         };
         let mut applications = Vec::new();

@@ -175,6 +175,9 @@ pub struct OpenDrain {
     pub revision: i64,
     /// The directories of its services that the follower may read; `null` for all.
     pub directories: Option<Vec<DrainedDirectory>>,
+    /// Whether Eureka clients cannot have its instances, so that the follower need not wait for them.
+    #[serde(default)]
+    pub skips_eureka: bool,
 }
 
 /// The directory of an application, or of the providers of an interface.

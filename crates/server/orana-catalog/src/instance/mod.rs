@@ -183,6 +183,12 @@ impl Instance {
         registrations.any(|registration| registration.kind == InstanceKind::DubboApplication)
     }
 
+    /// Whether Eureka clients can have the instance in their lists. They get no Dubbo instances of other protocols.
+    pub fn may_be_in_eureka_lists(&self) -> bool {
+        let mut registrations = self.registrations.iter();
+        registrations.any(|one| one.kind == InstanceKind::Plain || one.origin == Some(ClientProtocol::Eureka))
+    }
+
     /// The name of its application; empty if its URL has none.
     pub fn application(&self) -> &Arc<str> {
         &self.primary().facts.application

@@ -169,7 +169,7 @@ impl Operations {
         // A deployment may have just seen the replacement at another member.
         self.catalog.catch_up().await?;
         let recent_directories = self.recent_directories(caller, target).await?;
-        // An attempt is repeated only if a concurrent drain has succeeded, so some drain always makes progress.
+        // An attempt is repeated only if a concurrent drain has started or ended, so some drain always makes progress.
         let address = loop {
             // Before the snapshot, whose services then include all drains up to this one.
             let sequence = self.member.read(drain_sequence);
@@ -181,7 +181,9 @@ impl Operations {
                 .decide_drain(&snapshot, caller, &target, request, &recent_directories)
                 .await?;
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
-            let change = target.change(&snapshot, vec![record.save(), next]);
+            // If the existing drain has just ended, the new one must not inherit its progress.
+            let save = record.save().expecting(record.changed);
+            let change = target.change(&snapshot, vec![save, next]);
             drop(snapshot);
             let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
             match self.commit(caller, note, change).await? {

@@ -133,6 +133,8 @@ pub(super) fn plan_drain(
         until: request.duration.map(|duration| situation.now + duration.0),
         applications: existing.applications,
         apply_ms: existing.apply_ms,
+        skips_eureka: !target.is_whole_site() && (situation.existing.is_none() || existing.skips_eureka),
+        changed: existing.changed,
         ..DrainRecord::default()
     };
     if target.is_whole_site() {
@@ -149,6 +151,11 @@ pub(super) fn plan_drain(
             situation.plain_apply_time
         };
         record.apply_ms = record.apply_ms.max(apply_time.as_millis() as u64);
+        // A plain instance of a mixed application may have just left another port of a drained host.
+        let is_mixed_host = record.skips_eureka
+            && target.address.port == 0
+            && service.instances.iter().any(|one| one.may_be_in_eureka_lists());
+        record.skips_eureka &= !instance.may_be_in_eureka_lists() && !is_mixed_host;
         record.applications.insert(instance.application().to_string());
         if request.until_exit {
             record.processes.extend(
@@ -181,13 +188,19 @@ fn plan_wait(record: &mut DrainRecord, snapshot: &Snapshot, situation: &DrainCon
         .cloned()
         .collect();
 
+    let has_left_application = record
+        .former_directories
+        .iter()
+        .any(|one| tree::is_application_directory(&one.path));
+    record.skips_eureka &= !has_left_application;
+
     // A confined drain does not hide the address in services that it joins later.
     let starts_over = existing.owner.is_some()
         && (record.directories != existing.directories || record.former_directories != existing.former_directories);
     record.extended = if starts_over {
         Some(Extension::ByLastChange)
     } else {
-        existing.extended.map(|_| Extension::AtRevision(existing.created.0))
+        existing.extended.map(|_| Extension::AtRevision(existing.revision.0))
     };
 
     // A wait in progress keeps tracking the subscribers of a directory that was deleted in the meantime.
@@ -313,6 +326,24 @@ mod tests {
     }
 
     #[test]
+    fn a_drain_skips_eureka_clients_only_if_it_has_never_concerned_them() {
+        for (skipped_before, flags, expected) in [
+            (None, "", true),
+            (None, "/dubbo/a.C/providers", true),
+            (None, "/services/shop", false),
+            (Some(true), "", true),
+            (Some(false), "", false),
+        ] {
+            let existing = skipped_before.map(|skips_eureka| DrainRecord {
+                skips_eureka,
+                ..DrainRecord::default()
+            });
+            let drain = plan_after(existing, "one:1", flags).unwrap();
+            assert_eq!(drain.skips_eureka, expected, "{skipped_before:?} {flags}");
+        }
+    }
+
+    #[test]
     fn only_a_confined_drain_that_gains_a_service_starts_over() {
         use Extension::{AtRevision, ByLastChange};
         const LEFT: &str = "/dubbo/a.C/providers";
@@ -326,7 +357,7 @@ mod tests {
             let existing = DrainRecord {
                 owner: owner.map(str::to_owned),
                 extended: before,
-                created: orana_state::Zxid(9),
+                revision: orana_state::Zxid(9),
                 ..plan("one:1", LEFT).unwrap()
             };
             let drain = plan_after(Some(existing), "one:1", flags).unwrap();

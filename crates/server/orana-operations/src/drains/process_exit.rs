@@ -100,7 +100,7 @@ impl ProcessWatch {
             .filter(|process| !is_still_registered || is_drained(process));
         let leases = BTreeSet::from_iter(judged.filter_map(|process| process.lease));
         let is_new_connection = leases.is_disjoint(&self.seen_leases);
-        let has_deregistered = address.last_deregistration > Some(self.seen_revision.max(drain.created));
+        let has_deregistered = address.last_deregistration > Some(self.seen_revision.max(drain.revision));
         self.seen_at = Some(now);
         self.seen_revision = address.revision;
         self.seen_leases = leases;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use orana_access::Caller;
+use orana_access::{Caller, ProtocolKind};
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 use orana_catalog::{LinkRecord, ListAudience, Snapshot, Subscriber, SubscriberReport};
@@ -97,6 +97,7 @@ fn oldest_lists(by_directory: Vec<Vec<Arc<Subscriber>>>) -> Vec<Arc<Subscriber>>
 impl DrainTimes {
     /// Counts subscribers as notified if their list is older than the drain but already lacks the address. A stream
     /// reports the revision of its list, so it would never catch up with a drain that has not changed that list.
+    /// Removes the subscribers whose lists can never have had the address.
     pub(super) fn accept_clean_lists(
         &mut self,
         drain: &DrainRecord,
@@ -107,11 +108,14 @@ impl DrainTimes {
             self.clean_revisions.entry(directory).or_insert(revision);
         }
         for (directory, subscribers) in drain.awaited_directories().zip(&mut report.by_directory) {
+            if drain.skips_eureka {
+                subscribers.retain(|subscriber| subscriber.protocol != ProtocolKind::Eureka);
+            }
             let is_deleted = drain.deleted_directories.contains(directory);
-            let clean = self.clean_revisions.get(directory).unwrap_or(&drain.created);
-            for subscriber in subscribers.iter_mut().filter(|one| one.revision < drain.created.0) {
+            let clean = self.clean_revisions.get(directory).unwrap_or(&drain.revision);
+            for subscriber in subscribers.iter_mut().filter(|one| one.revision < drain.revision.0) {
                 if is_deleted || subscriber.revision >= clean.0 {
-                    Arc::make_mut(subscriber).revision = drain.created.0;
+                    Arc::make_mut(subscriber).revision = drain.revision.0;
                 }
             }
         }
@@ -126,7 +130,7 @@ impl DrainTimes {
     ) -> DrainProgress {
         let mut behind = oldest_lists(std::mem::take(&mut report.by_directory));
         let subscribers = behind.len();
-        behind.retain(|subscriber| subscriber.revision < drain.created.0 && !has_bug(Bug::HastyDrain));
+        behind.retain(|subscriber| subscriber.revision < drain.revision.0 && !has_bug(Bug::HastyDrain));
         let is_open = |follower: &FollowerDrain| {
             matches!(
                 follower.state,
@@ -245,11 +249,11 @@ impl Operations {
     )]
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
         let directories = Vec::from_iter(drain.awaited_directories().cloned());
-        let mut report = self.catalog.subscribers(&directories, drain.created.0).await;
+        let mut report = self.catalog.subscribers(&directories, drain.revision.0).await;
         let revisions = self.member.read(|state| list_revisions(state, drain));
         let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
-        let times = observations.entry(drain.created).or_default();
+        let times = observations.entry(drain.revision).or_default();
         times.accept_clean_lists(drain, revisions, &mut report);
         times.progress(drain, report, followers, wall_time())
     }
@@ -338,14 +342,14 @@ impl Operations {
 
     /// Observes the drains that no client asks about, and forgets those that have ended.
     pub(crate) async fn observe_drains(&self, drains: &[DrainRecord]) {
-        let is_running = |created: &Zxid| drains.iter().any(|drain| drain.created == *created);
-        self.drains.0.lock().retain(|created, _| is_running(created));
+        let is_running = |revision: &Zxid| drains.iter().any(|drain| drain.revision == *revision);
+        self.drains.0.lock().retain(|revision, _| is_running(revision));
         for drain in drains {
             let is_notified = self
                 .drains
                 .0
                 .lock()
-                .get(&drain.created)
+                .get(&drain.revision)
                 .is_some_and(|times| times.notified.is_some());
             if !is_notified {
                 self.observe_drain(drain).await;
@@ -383,7 +387,7 @@ impl Operations {
             last_deregistration: self.deregistrations.last_at(&address),
         };
         let mut observations = self.drains.0.lock();
-        let process = &mut observations.entry(drain.created).or_default().process;
+        let process = &mut observations.entry(drain.revision).or_default().process;
         Ok(process.observe(drain, &observation, wall_time()))
     }
 }
@@ -396,7 +400,7 @@ mod tests {
 
     fn drain() -> DrainRecord {
         DrainRecord {
-            created: Zxid(10),
+            revision: Zxid(10),
             apply_ms: 500,
             ..DrainRecord::default()
         }

@@ -41,15 +41,19 @@ pub(crate) struct DrainRecord {
     /// apply time covers their subscribers at this site.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) deleted_directories: BTreeSet<ServiceDirectory>,
-    /// Set if a repeated request has added services that the drain did not hide before. It replaces `created`, so that
+    /// Set if a repeated request has added services that the drain did not hide before. It advances `revision`, so that
     /// the wait starts over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) extended: Option<Extension>,
+    /// Set if no Eureka client can have the address, so that a Dubbo deployment does not wait for their polls.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) skips_eureka: bool,
     pub(super) applications: BTreeSet<String>,
     /// The time that its slowest consumer needs to use a new list.
     pub(super) apply_ms: u64,
+    /// The command that started or last extended the drain. Subscribers need a list that is at least this new.
     #[serde(skip)]
-    pub(super) created: Zxid,
+    pub(super) revision: Zxid,
     #[serde(skip)]
     pub(crate) changed: Zxid,
     #[serde(skip)]
@@ -92,7 +96,7 @@ impl DrainRecord {
             address: name.address.to_owned(),
             namespace: name.namespace.map(NamespaceId::from_stored),
             owner: name.owner.map(str::to_owned),
-            created: match stored.extended {
+            revision: match stored.extended {
                 None => record.created,
                 Some(Extension::ByLastChange) => record.changed,
                 Some(Extension::AtRevision(revision)) => Zxid(revision),
@@ -239,7 +243,7 @@ impl DrainRecord {
             whole_site: self.whole_site.clone(),
             remote_site: self.remote_site.clone(),
             namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
-            revision: self.created.0,
+            revision: self.revision.0,
             at: self.at,
             until: self.until,
             until_exit: !self.processes.is_empty(),

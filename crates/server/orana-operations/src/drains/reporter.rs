@@ -37,6 +37,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 struct FollowedDrain {
     /// `None` for all.
     directories: Option<BTreeSet<ServiceDirectory>>,
+    /// See [`DrainRecord::skips_eureka`].
+    skips_eureka: bool,
     /// Set when the copies contain the drain: its place in the log of this site, and the lists that matter here.
     arrived: Option<DrainRecord>,
     times: DrainTimes,
@@ -112,7 +114,7 @@ impl FollowedDrain {
             return Ok(report);
         }
         let Operations { catalog, member, .. } = operations;
-        let mut subscribers = catalog.subscribers(&arrived.directories, arrived.created.0).await;
+        let mut subscribers = catalog.subscribers(&arrived.directories, arrived.revision.0).await;
         let revisions = member.read(|state| list_revisions(state, arrived));
         self.times.accept_clean_lists(arrived, revisions, &mut subscribers);
         let lists = arrived.directories.iter().zip(&subscribers.by_directory);
@@ -228,7 +230,8 @@ impl DrainReporter {
             }
             let state = operations.member.clone_state();
             drain.arrived = Some(DrainRecord {
-                created: local,
+                revision: local,
+                skips_eureka: drain.skips_eureka,
                 directories: exposed_directories(&state, drain.directories.as_ref()),
                 ..DrainRecord::default()
             });
@@ -245,6 +248,7 @@ impl DrainReporter {
                     .directories
                     .as_ref()
                     .map(|all| all.iter().map(to_directory).collect()),
+                skips_eureka: new.skips_eureka,
                 arrived: None,
                 times: DrainTimes::default(),
             };

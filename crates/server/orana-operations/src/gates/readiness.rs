@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use orana_access::Caller;
+use orana_access::{Caller, ProtocolKind};
 use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, Snapshot};
 use orana_member::wall_time;
@@ -94,6 +94,9 @@ impl Operations {
         for ((service, instance), subscribers) in found.iter().zip(&report.by_directory) {
             let is_dubbo = service.kind == ServiceKind::Interface || instance.is_dubbo_application();
             for subscriber in subscribers.iter().filter(|one| one.subscribes_to(&service.id)) {
+                if subscriber.protocol == ProtocolKind::Eureka && !instance.may_be_in_eureka_lists() {
+                    continue;
+                }
                 *is_notified.entry(subscriber.client()).or_insert(true) &=
                     subscriber.revision >= needed.min(service.revision);
                 apply_time = apply_time.max(if is_dubbo {

@@ -58,8 +58,9 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
         Some(drain.visible_directories(caller).map(describe).collect())
     };
     OpenDrain {
-        revision: drain.created.0,
+        revision: drain.revision.0,
         directories,
+        skips_eureka: drain.skips_eureka,
     }
 }
 
@@ -86,20 +87,20 @@ impl Operations {
                 .member
                 .read(|state| (drain_sequence(state), DrainRecord::unrestricted(state).drains));
             drains.retain(DrainRecord::concerns_followers);
-            let running: BTreeSet<i64> = drains.iter().map(|drain| drain.created.0).collect();
+            let running: BTreeSet<i64> = drains.iter().map(|drain| drain.revision.0).collect();
             let confirmed = self
                 .followers
                 .note(&follower, std::mem::take(&mut reports), &running, wall_time());
-            drains.retain(|drain| !confirmed.contains(&drain.created.0));
+            drains.retain(|drain| !confirmed.contains(&drain.revision.0));
             // Drains that the follower is still working on stay open.
-            drains.sort_by_key(|drain| !reported.contains(&drain.created.0));
+            drains.sort_by_key(|drain| !reported.contains(&drain.revision.0));
             truncate_fairly(&mut drains, MAX_OPEN_DRAINS, |drain| {
                 Charge::one(Some(AccountId::new(&drain.by)), "")
             });
             let mut open = OpenDrains::default();
             for drain in &drains {
-                if reported.contains(&drain.created.0) {
-                    open.reported.push(drain.created.0);
+                if reported.contains(&drain.revision.0) {
+                    open.reported.push(drain.revision.0);
                 } else {
                     open.new.push(describe_open_drain(drain, caller));
                 }
@@ -232,7 +233,7 @@ impl Operations {
         if followers.is_empty() || !drain.concerns_followers() {
             return Vec::new();
         }
-        let query = MemberQuery::Followers(Some(drain.created.0));
+        let query = MemberQuery::Followers(Some(drain.revision.0));
         let heard: Vec<HeardFollower> = self.ask_members(&query).await;
         let now = wall_time();
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
