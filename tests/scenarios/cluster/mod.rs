@@ -15,5 +15,6 @@ mod partitions;
 mod provisional;
 mod rebalancing;
 mod sessions;
+mod starting_providers;
 mod updates;
 mod upgrades;

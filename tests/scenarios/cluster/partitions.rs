@@ -55,7 +55,8 @@ type Connect = fn(ProtocolPorts) -> Result<IsServed>;
 /// Each way in which a client waits for changes.
 const SUBSCRIBERS: [(&str, Connect); 6] = [
     ("ZooKeeper", |ports| {
-        let mut client = RawClient::connect(ports.zookeeper, SESSION_MS)?;
+        // An isolated member opens a session only for a client that keeps asking.
+        let mut client = eventually(MAX_WAIT, || Ok(RawClient::connect(ports.zookeeper, SESSION_MS)?))?;
         Ok(Box::new(move || client.call(&requests::exists("/")).is_ok()))
     }),
     ("dubbo://", |ports| {
@@ -109,7 +110,7 @@ fn served(subscribers: &mut [(&'static str, IsServed)]) -> Vec<&'static str> {
 /// Gets the number of a member, and the function that cuts it off.
 type PartitionTest = fn(&TestScenario, &ProtocolCluster, usize, &dyn Fn() -> Result<()>) -> Result<()>;
 
-fn for_each_partition(name: &str, jvms: usize, test: PartitionTest) {
+pub(super) fn for_each_partition(name: &str, jvms: usize, test: PartitionTest) {
     thread::scope(|scope| {
         for kind in [PartitionKind::Drop, PartitionKind::Reject, PartitionKind::OneWay] {
             scope.spawn(move || {

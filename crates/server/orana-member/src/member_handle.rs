@@ -240,6 +240,19 @@ impl MemberHandle {
         Ok(())
     }
 
+    /// Whether a client on `host` may open a session here. If only the other members may have quorum, a host has to
+    /// keep asking, because its writes would fail, and a session that the log lacks cannot move to another member.
+    pub fn admit_session(&self, host: IpAddr, now: Instant) -> bool {
+        let cluster = &self.local.cluster;
+        !(cluster.is_isolated() && cluster.connections.sheds_session(host, now))
+    }
+
+    /// Whether quorum is missing, and it is too early to tell an election from the isolation of this member.
+    pub fn may_be_isolated(&self) -> bool {
+        let cluster = &self.local.cluster;
+        !cluster.has_quorum() && !cluster.has_lost_quorum() && cluster.can_others_lead()
+    }
+
     /// Whether clients should look for another member: this one is unfit, or has lost quorum while the others may have it.
     pub fn is_shedding(&self) -> bool {
         self.local.cluster.is_shedding()

@@ -16,6 +16,10 @@ use tokio::time::timeout;
 use crate::connection_task::{FrameReader, ServerSocket, ServerStream};
 use crate::error::ConnectionError;
 
+/// The pauses after which a client should ask for a new session again if it got [`ConnectionError::ClosedByServer`]. An
+/// isolated Orana member serves only clients that ask three times over two seconds.
+pub const SESSION_RETRY_DELAYS: [Duration; 2] = [Duration::from_millis(1100); 2];
+
 /// The xid of a login.
 const AUTH_XID: i32 = -4;
 

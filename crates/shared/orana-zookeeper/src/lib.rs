@@ -23,5 +23,5 @@ mod watches;
 pub use client::{NodeAccess, NodeOptions, ZooKeeperClient};
 pub use connection_state::RawReply;
 pub use error::{ConnectionError, ReplyError};
-pub use handshake::{ConnectionOptions, ResumableSession};
+pub use handshake::{ConnectionOptions, ResumableSession, SESSION_RETRY_DELAYS};
 pub use watches::{EventWatch, OneShotWatch, WatchEvent};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use orana_wire::zookeeper::{ClientRequest, ServerReply};
-use orana_zookeeper::{ConnectionOptions, ReplyError, ZooKeeperClient};
+use orana_zookeeper::{ConnectionError, ConnectionOptions, ReplyError, SESSION_RETRY_DELAYS, ZooKeeperClient};
 use tokio::time::timeout;
 
 use crate::args::server_args::IDLE_TIMEOUT;
@@ -48,8 +48,7 @@ impl ZooKeeperSource<'_> {
         };
         let failure = |error| connection_failure(address, &error);
         let replies = block_on(async {
-            let connected = within(IDLE_TIMEOUT, ZooKeeperClient::connect(address, &options, None)).await;
-            let client = connected.map_err(failure)?;
+            let client = open_session(address, &options).await.map_err(failure)?;
             let replies = within(EXCHANGE_TIMEOUT, client.exchange(std::slice::from_ref(request))).await;
             let replies = replies.map_err(failure)?;
             // Without this request, the server keeps the session until it expires.
@@ -60,6 +59,17 @@ impl ZooKeeperSource<'_> {
         let result = reply.and_then(|reply| read(reply.result()?).ok_or(ReplyError::InvalidReply));
         result.map_err(|error| reply_failure(error, path))
     }
+}
+
+async fn open_session(address: &str, options: &ConnectionOptions) -> Result<ZooKeeperClient, ConnectionError> {
+    let connect = || within(IDLE_TIMEOUT, ZooKeeperClient::connect(address, options, None));
+    for delay in SESSION_RETRY_DELAYS {
+        match connect().await {
+            Err(ConnectionError::ClosedByServer) => tokio::time::sleep(delay).await,
+            connected => return connected,
+        }
+    }
+    connect().await
 }
 
 fn reply_failure(error: ReplyError, path: &str) -> CommandError {

@@ -263,7 +263,12 @@ impl ClusterMember {
 
     /// Whether clients should look for another member.
     pub(crate) fn is_shedding(&self) -> bool {
-        self.health.lock().unfit.is_some() || (self.has_lost_quorum() && self.can_others_lead())
+        self.health.lock().unfit.is_some() || self.is_isolated()
+    }
+
+    /// Whether this member has lost quorum while the others may have it.
+    pub(crate) fn is_isolated(&self) -> bool {
+        self.has_lost_quorum() && self.can_others_lead()
     }
 
     /// Whether the other voters that are not known to be down are enough for a quorum.

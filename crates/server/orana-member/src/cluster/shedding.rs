@@ -10,6 +10,7 @@
 //! Nothing is shed while so many other members are known to be down that they cannot have quorum either. Callers pass
 //! in the current time.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::net::IpAddr;
@@ -30,6 +31,13 @@ const MAX_BACKOFF: Duration = Duration::from_mins(4);
 const RETURN_TIMEOUT: Duration = Duration::from_secs(90);
 /// Caps the table of shed clients. A client that does not fit is treated as new when it reconnects.
 const MAX_EXPECTED_CLIENTS: usize = 200_000;
+/// How many requests for a session a host must have made in vain. A Dubbo application opens two sessions.
+const MIN_SESSION_REJECTIONS: u32 = 2;
+/// How long a host must have asked for a session. A Java client with one address retries after 1 to 2 s, so its third
+/// attempt succeeds.
+const SESSION_REJECTION_PERIOD: Duration = Duration::from_secs(2);
+/// How long such a host then gets sessions, before it has to look for another member again.
+const SESSION_ADMISSION_PERIOD: Duration = Duration::from_secs(10);
 
 /// Closes a connection. It must not block.
 type CloseFunction = Box<dyn Fn() + Send + Sync>;
@@ -55,6 +63,8 @@ struct TrackedTable {
     next_number: u64,
     /// Shed clients that may reconnect, keyed by the hash of their identity.
     expected: HashMap<u64, ExpectedClients>,
+    /// The hosts that have asked for a new session while this member was isolated.
+    session_requests: HashMap<IpAddr, SessionRequests>,
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
     has_rejected_writes: bool,
@@ -101,6 +111,40 @@ impl Backoff {
             attempts,
             until: now + delay + jitter,
         }
+    }
+}
+
+/// The recent requests of one host for new sessions. A host that keeps asking probably reaches no other member.
+#[derive(Clone, Copy)]
+struct SessionRequests {
+    first: Instant,
+    last: Instant,
+    rejections: u32,
+    admitted_until: Option<Instant>,
+}
+
+impl SessionRequests {
+    fn new(now: Instant) -> SessionRequests {
+        SessionRequests {
+            first: now,
+            last: now,
+            rejections: 0,
+            admitted_until: None,
+        }
+    }
+
+    /// Records a request, and returns whether it gets a session.
+    fn admit(&mut self, now: Instant) -> bool {
+        if self.admitted_until.is_some_and(|until| now >= until) {
+            *self = SessionRequests::new(now);
+        }
+        self.last = now;
+        if self.rejections < MIN_SESSION_REJECTIONS || now < self.first + SESSION_REJECTION_PERIOD {
+            self.rejections = self.rejections.saturating_add(1);
+            return false;
+        }
+        self.admitted_until.get_or_insert(now + SESSION_ADMISSION_PERIOD);
+        true
     }
 }
 
@@ -154,6 +198,16 @@ impl ConnectionTracker {
         table.expect(client, Backoff::next(None, random(), now), now)
     }
 
+    /// Whether a request for a new session must be rejected now. A host that keeps asking is served.
+    pub(crate) fn sheds_session(&self, host: IpAddr, now: Instant) -> bool {
+        let mut table = self.table.lock();
+        if table.shed_at.is_none() || table.session_requests.len() >= MAX_EXPECTED_CLIENTS {
+            return false;
+        }
+        let requests = table.session_requests.entry(host);
+        !requests.or_insert(SessionRequests::new(now)).admit(now)
+    }
+
     /// The number of connections through `proxy`, or through none, that have been open since before `time`.
     pub(crate) fn open_since(&self, proxy: Option<IpAddr>, time: Instant) -> usize {
         let table = self.table.lock();
@@ -186,13 +240,14 @@ impl ConnectionTracker {
         let mut table = self.table.lock();
         table.shed_at = Some(now);
         table.expected.retain(|_, clients| now < clients.since + RETURN_TIMEOUT);
+        table
+            .session_requests
+            .retain(|_, requests| now < requests.last + RETURN_TIMEOUT);
         let due = table.take_connections(|tracked| {
-            now >= tracked.arrived.max(since) + tracked.grace_period
-                && tracked.backoff.is_none_or(|backoff| now >= backoff.until)
+            now >= tracked.arrived.max(since) + tracked.grace_period && !tracked.is_in_backoff(now)
         });
         for tracked in &due {
-            table.expect(tracked.client, Backoff::next(tracked.backoff, random(), now), now);
-            table.moved_at = Some(now);
+            table.note_shed(tracked, now);
         }
         drop(table);
         close_all(&due)
@@ -207,6 +262,7 @@ impl ConnectionTracker {
         table.shed_at = None;
         table.has_rejected_writes = false;
         table.expected = HashMap::new();
+        table.session_requests = HashMap::new();
         for tracked in table.connections.values_mut() {
             tracked.backoff = None;
         }
@@ -228,7 +284,18 @@ fn close_all(connections: &[TrackedEntry]) -> usize {
     connections.len()
 }
 
+impl TrackedEntry {
+    fn is_in_backoff(&self, now: Instant) -> bool {
+        self.backoff.is_some_and(|backoff| now < backoff.until)
+    }
+}
+
 impl TrackedTable {
+    fn note_shed(&mut self, tracked: &TrackedEntry, now: Instant) {
+        self.expect(tracked.client, Backoff::next(tracked.backoff, random(), now), now);
+        self.moved_at = Some(now);
+    }
+
     fn take_connections(&mut self, is_wanted: impl Fn(&TrackedEntry) -> bool) -> Vec<TrackedEntry> {
         let wanted = self.connections.extract_if(.., |_, tracked| is_wanted(tracked));
         wanted.map(|(_, tracked)| tracked).collect()
@@ -275,6 +342,21 @@ impl TrackedConnection {
             tracked.has_rejected_write = true;
             table.has_rejected_writes = true;
         }
+    }
+
+    /// Sheds the client without its grace period, unless it has recently come back. If this returns true, the caller
+    /// must close the connection.
+    pub fn shed_early(&self, now: Instant) -> bool {
+        let mut table = self.connections.table.lock();
+        let Entry::Occupied(entry) = table.connections.entry(self.number) else {
+            return false;
+        };
+        if entry.get().is_in_backoff(now) {
+            return false;
+        }
+        let tracked = entry.remove();
+        table.note_shed(&tracked, now);
+        true
     }
 
     /// Records that the socket has closed.
@@ -351,6 +433,39 @@ mod tests {
         writer.note_rejected_write();
         assert_eq!(connections.end_shedding(), 1);
         assert_eq!(connections.end_shedding(), 0);
+    }
+
+    #[test]
+    fn a_client_that_has_come_back_is_not_shed_early() {
+        let now = Instant::now();
+        let connections = Arc::<ConnectionTracker>::default();
+        assert!(begin(&connections, "a", now).shed_early(now));
+        let returned = begin(&connections, "a", now);
+        assert!(!returned.shed_early(now));
+        assert!(returned.shed_early(now + 2 * MIN_BACKOFF));
+    }
+
+    #[test]
+    fn only_a_host_that_keeps_asking_gets_a_session() {
+        let cases: [(&str, &[u64], &[u64]); 6] = [
+            ("retries", &[0, 1, 2, 3], &[2, 3]),
+            ("slow retries", &[0, 60, 120], &[120]),
+            ("the two sessions of one application", &[0, 5], &[]),
+            ("applications that start together", &[0, 0, 0, 1, 1], &[]),
+            ("occasional starts", &[0, 100, 200], &[]),
+            ("a start after the admission", &[0, 1, 2, 11, 12, 13, 14], &[2, 11, 14]),
+        ];
+        for (name, request_seconds, expected) in cases {
+            let start = Instant::now();
+            let connections = ConnectionTracker::default();
+            let mut admitted = request_seconds.to_vec();
+            admitted.retain(|second| {
+                let now = start + Duration::from_secs(*second);
+                connections.shed(start, now);
+                !connections.sheds_session(IpAddr::from([127, 0, 0, 1]), now)
+            });
+            assert_eq!(admitted, expected, "{name}");
+        }
     }
 
     #[test]

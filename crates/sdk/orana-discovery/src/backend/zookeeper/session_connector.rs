@@ -1,4 +1,5 @@
-//! Finds a server for a session: tries each one once. It neither waits nor retries.
+//! Finds a server for a session: tries each one once. Only the first session gets retries here, because a caller
+//! that reads once does not wait for the reconnect loop.
 //!
 //! A server closes the connection without a reply if the session has seen a transaction that the server lacks.
 //! That protects the client from a member that lags. But a server that has lost its data lacks the transaction for
@@ -6,11 +7,14 @@
 //! asks again without naming a transaction. It uses only the answer, not that connection.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use orana_core::registry::CLUSTER_ID_PATH;
 use orana_tls::{TlsClient, TlsClientFiles};
-use orana_zookeeper::{ConnectionError, ConnectionOptions, ReplyError, ResumableSession, ZooKeeperClient};
+use orana_zookeeper::{
+    ConnectionError, ConnectionOptions, ReplyError, ResumableSession, SESSION_RETRY_DELAYS, ZooKeeperClient,
+};
 use tokio::time::Instant;
 
 use super::settings::ZooKeeperSettings;
@@ -65,14 +69,26 @@ impl SessionConnector {
         let options = &self.options().map_err(SessionError::Unreachable)?;
         let tls = self.settings.tls.as_ref();
         let servers = self.candidates();
+        let was_closed = &AtomicBool::new(false);
         let connect = |server: &ServerAddress| {
             let address = server.to_string();
             async move {
                 let connected = ZooKeeperClient::connect(&address, options, None).await;
+                if matches!(connected, Err(ConnectionError::ClosedByServer)) {
+                    was_closed.store(true, Ordering::Relaxed);
+                }
                 connected.map_err(|error| session_error(&error, tls, !options.logins.is_empty()))
             }
         };
-        let (index, client) = connect_first(servers.iter().enumerate(), connect).await?;
+        let mut connected = connect_first(servers.iter().enumerate(), connect).await;
+        for delay in SESSION_RETRY_DELAYS {
+            if connected.is_ok() || self.last_server.is_some() || !was_closed.swap(false, Ordering::Relaxed) {
+                break;
+            }
+            tokio::time::sleep(delay).await;
+            connected = connect_first(servers.iter().enumerate(), connect).await;
+        }
+        let (index, client) = connected?;
         self.last_server = servers.get(index).cloned();
         Ok(client)
     }

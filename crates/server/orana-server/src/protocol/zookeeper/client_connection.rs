@@ -412,6 +412,20 @@ impl ClientConnection {
         });
     }
 
+    /// Sheds the client if another member could accept the write that failed here, and returns whether it did. Dubbo
+    /// retries a registration once, after a second, and fails to start if the retry is rejected too.
+    fn shed_after_failure(&self, error: &MemberError) -> bool {
+        let (Some(session), Some(tracked)) = (self.session.get(), self.tracked.get()) else {
+            return false;
+        };
+        let is_local_failure = matches!(
+            error,
+            MemberError::NoQuorum | MemberError::DiskReserve { .. } | MemberError::DiskFailure(_)
+        );
+        let can_move = session.deadline.unwritten_secret().is_none();
+        is_local_failure && can_move && self.adapter.member.is_shedding() && tracked.shed_early(Instant::now())
+    }
+
     pub(super) fn record_latency(&self, took: Duration, requests: u64) {
         self.adapter.stats.latency.record(took, requests);
         self.stats.latency.record(took, requests);
@@ -472,10 +486,11 @@ impl Completion for ClientConnection {
         ) {
             self.log_client_error(format_args!("{error}"));
         }
+        let is_shed = self.shed_after_failure(error);
         let mut queue = self.queue.lock();
         let code = failure_code(error);
         // The connection will close. Later requests must not take effect without this one.
-        queue.close_when_drained |= code.is_none();
+        queue.close_when_drained |= code.is_none() || is_shed;
         queue.resolve(tag, WriteResult::Failed(code));
         // The reply may need the state, which is not accessible here. The connection task queues it.
         queue.needs_advance = true;

@@ -40,10 +40,11 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
 /// During shutdown, a client counts as idle once it has had no reply for this long.
 const DRAIN_IDLE_TIMEOUT: Duration = Duration::from_millis(200);
-/// Time after which a new client gets its session although there is no quorum. Most elections take less.
+/// Time after which a new client can get its session although there is no quorum. Most elections take less.
 const MAX_GRANT_WAIT: Duration = Duration::from_millis(500);
-/// The same wait if the other members are frozen or partitioned, which takes more than a second to detect.
-const MAX_SESSION_WAIT: Duration = Duration::from_millis(700);
+/// The same wait if a quorum is connected but commits nothing. Longer than it takes to detect a partition, and shorter
+/// than the SDK's connect timeout of 3 s.
+const MAX_SESSION_WAIT: Duration = Duration::from_millis(2700);
 /// How often a connection that is waiting for its session checks for quorum.
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Time for which a client that may hold a lock waits for a quorum. Then it tries another member.
@@ -380,10 +381,7 @@ impl ConnectionTask {
         let claim = unclaimed.as_ref().map(|resumed| (resumed.session.lease, resumed.since));
         drop(unclaimed);
         let Some((lease, since)) = claim else {
-            if !member.has_quorum() || now >= self.accepted + MAX_SESSION_WAIT {
-                self.connection.open_without_quorum();
-            }
-            return None;
+            return self.stop_waiting_for_grant(now);
         };
         if member.lease_needs_claim(lease) {
             return (now >= since + CLAIM_TIMEOUT).then_some(CloseReason::Unconfirmed);
@@ -393,6 +391,20 @@ impl ConnectionTask {
             return None;
         }
         (now >= since + self.adapter.config.write_timeout).then_some(CloseReason::Aborted)
+    }
+
+    /// Opens a new session that the log does not have yet. This is the last resort: other members would report the
+    /// session as expired, so its client could not fail over to them.
+    fn stop_waiting_for_grant(&self, now: Instant) -> Option<CloseReason> {
+        let member = &self.adapter.member;
+        if (member.has_quorum() && now < self.accepted + MAX_SESSION_WAIT) || member.may_be_isolated() {
+            return None;
+        }
+        if !member.admit_session(self.connection.peer.ip(), now) {
+            return Some(CloseReason::Aborted);
+        }
+        self.connection.open_without_quorum();
+        None
     }
 
     /// Reads available bytes and processes them.

@@ -135,6 +135,13 @@ impl ClientConnection {
                 read_only: request.read_only,
                 since: now,
             }),
+            // ZooKeeper without quorum also closes the connection, which makes the client try its next server.
+            ConnectDecision::New { .. } if !self.adapter.member.admit_session(self.peer.ip(), now) => {
+                self.log_client_error(format_args!(
+                    "new session rejected, so that the client tries a member that has quorum"
+                ));
+                self.queue.lock().close(CloseState::Now);
+            }
             ConnectDecision::New { grant, timeout_ms } => {
                 let drawn = match grant {
                     CommandAction::GrantWithId { lease, .. } => Some(lease),
@@ -146,6 +153,9 @@ impl ClientConnection {
                     drawn,
                 };
                 self.submit(0, grant, reply_kind, used, now);
+                if self.adapter.member.has_lost_quorum() && self.adapter.member.admit_session(self.peer.ip(), now) {
+                    self.open_without_quorum();
+                }
             }
         }
         Ok(used)
