@@ -2,6 +2,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use futures_util::{Stream, TryStreamExt};
 use openraft::alias::SnapshotOf;
@@ -133,6 +134,20 @@ fn ids(entries: &[RaftEntry]) -> Vec<LogId> {
 #[tokio::test]
 async fn the_log_passes_openrafts_own_suite() -> TestResult {
     Ok(Suite::test_all(TestStoreBuilder).await?)
+}
+
+#[tokio::test]
+async fn the_commit_index_is_saved_without_a_later_write() -> TestResult {
+    let directory = TempDir::new()?;
+    let mut log = open(&directory)?;
+    log.blocking_append([entry(1, 0)]).await?;
+    log.save_committed(Some(log_id(1, 0))).await?;
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while log.read_committed().await? != Some(log_id(1, 0)) {
+        assert!(Instant::now() < deadline, "the commit index has not reached the store");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    Ok(())
 }
 
 #[tokio::test]

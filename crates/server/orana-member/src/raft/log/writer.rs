@@ -161,7 +161,7 @@ impl WriterThread {
         use crate::simulation::{Bug, has_bug, wait_for_disk};
         let mut jobs = Vec::new();
         let mut unflushed = UnflushedAppends::default();
-        while waiting.recv_many(&mut jobs, MAX_QUEUED_JOBS).await > 0 {
+        while self.receive_simulated(&mut waiting, &mut jobs).await > 0 {
             for job in jobs.drain(..) {
                 let job = match job {
                     WriteJob::Vote { reply, .. } if has_bug(Bug::VolatileVote) => {
@@ -186,6 +186,19 @@ impl WriterThread {
             self.flush(&mut unflushed);
             self.shared.evict_entries(0, MAX_CACHED_BYTES);
             self.refresh_marker();
+        }
+    }
+
+    /// Waits for jobs and returns their number. Meanwhile, it saves the commit index in place of [`ReclaimThread`].
+    async fn receive_simulated(&self, waiting: &mut mpsc::Receiver<WriteJob>, jobs: &mut Vec<WriteJob>) -> usize {
+        loop {
+            let receive = waiting.recv_many(jobs, MAX_QUEUED_JOBS);
+            if let Ok(count) = tokio::time::timeout(MEMORY_CHECK_INTERVAL, receive).await {
+                return count;
+            }
+            if let Err(error) = self.shared.save_last_commit() {
+                tracing::warn!(%error, "cannot save the commit index");
+            }
         }
     }
 
