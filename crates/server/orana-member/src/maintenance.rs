@@ -109,7 +109,7 @@ fn extend_leases_after_pause(member: &LocalMember, gap: Duration, interval: Dura
                 ms = pause.as_millis() as u64,
                 "the process was paused: all leases are extended"
             );
-            member.lost_connections.note_disturbance(now);
+            member.lost_connections.note_pause(now);
         }
         member.replica.lease_deadlines.extend_all(pause, now);
     }

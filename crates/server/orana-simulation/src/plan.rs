@@ -41,6 +41,8 @@ pub(crate) struct Plan {
     pub(crate) has_scoped_pollers: bool,
     /// Whether operators also drain addresses whose provider has just stopped.
     pub(crate) has_late_drains: bool,
+    /// Whether the Nacos gRPC providers can reconnect twice in a row, as the Java client does.
+    pub(crate) has_double_reconnects: bool,
 }
 
 /// The permissions of the hostile account, which is always an operator of its sandbox.
@@ -125,6 +127,7 @@ impl Plan {
             has_redo_timer: false,
             has_scoped_pollers: false,
             has_late_drains: false,
+            has_double_reconnects: false,
         };
         plan.hostile = (plan.has_auth && one_in(2)).then(|| HostileAccount {
             shares_namespace: one_in(2),
@@ -136,6 +139,7 @@ impl Plan {
             plan.has_redo_timer = one_in(4);
             plan.has_scoped_pollers = plan.has_auth && one_in(2);
             plan.has_late_drains = one_in(2);
+            plan.has_double_reconnects = !plan.has_redo_timer && one_in(3);
         });
         plan
     }

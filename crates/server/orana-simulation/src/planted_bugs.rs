@@ -13,16 +13,17 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 19] = [
+const PLANTED_BUGS: [(Bug, u64); 20] = [
     (Bug::BlindMerge, 710_017),
-    (Bug::LingeringConnection, 1_398_058),
+    (Bug::LingeringConnection, 2_433_425),
+    (Bug::MistakenReconnect, 11_657),
     (Bug::DroppedOverlay, 5322),
     (Bug::UnfilteredView, 20),
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::IgnoredTimeSetback, 1_798_850_154_792),
     (Bug::StaleSiteCopy, 49),
-    (Bug::UnwrittenConfig, 321),
+    (Bug::UnwrittenConfig, 656),
     (Bug::ErasedDescription, 21),
     (Bug::BlindRollout, 6),
     (Bug::EagerGate, 6),
@@ -32,7 +33,7 @@ const PLANTED_BUGS: [(Bug, u64); 19] = [
     (Bug::UnfencedLock, 99),
     (Bug::RevivedSession, 23),
     (Bug::ResentTimedOutWrite, 7),
-    (Bug::AcceptedDelayedWrite, 7),
+    (Bug::AcceptedDelayedWrite, 71),
 ];
 const MAX_ATTEMPTS: usize = 200;
 
@@ -86,12 +87,19 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
                 && plan.second_fault == Some(Fault::Crash)
                 && plan.protocols.contains(&Protocol::NacosGrpc)
         }
+        Bug::MistakenReconnect => {
+            plan.has_double_reconnects
+                && plan.sites == [(SiteId::East, 3)]
+                && plan.faults == [Fault::RollingRestart]
+                && plan.protocols.contains(&Protocol::NacosGrpc)
+        }
         Bug::StaleSiteCopy => plan.faults.is_empty() && plan.sites.len() > 1,
         Bug::LingeringConnection => {
             let protocols = [Protocol::NacosGrpc, Protocol::ZooKeeper];
             plan.sites == [(SiteId::East, 3)]
                 && plan.faults == [Fault::Crash]
                 && plan.second_fault == Some(Fault::BalancerRestart)
+                && plan.max_fault_interval.as_secs() <= 10
                 && protocols.iter().all(|protocol| plan.protocols.contains(protocol))
         }
         // The other kinds of worlds have no plan.

@@ -36,6 +36,8 @@ const MOVE_TIME: Duration = Duration::from_secs(8);
 pub const CONNECTION_LEASE_PERIOD: Duration = Duration::from_secs(40);
 /// Ends just before the lease would expire, because an expiry could start self-preservation.
 const RECONNECT_WINDOW: Duration = CONNECTION_LEASE_PERIOD.saturating_sub(Duration::from_secs(2));
+/// How long the instances of a possibly replaced connection stay. The Java client registers again on a 3-second timer.
+const REDO_TIME: Duration = Duration::from_secs(5);
 /// Caps the losses without a lease, which serve only as evidence. The others are bounded by the number of leases.
 const MAX_LOSSES: usize = 100_000;
 
@@ -47,6 +49,8 @@ pub struct ConnectionLoss {
     pub proxy: Option<IpAddr>,
     /// Whether the client has announced the end of the connection.
     pub is_clean: bool,
+    /// Whether the client was in the middle of a failover, and may have closed the connection in favor of another one.
+    pub may_be_replaced: bool,
     /// The lease that the connection has kept alive.
     pub lease: Option<LostLease>,
 }
@@ -92,6 +96,8 @@ struct LossTable {
     losses: Vec<RecordedLoss>,
     /// The last time at which this member did not serve its clients well.
     disturbed_at: Option<Instant>,
+    /// When this member last resumed after a pause.
+    resumed_at: Option<Instant>,
     /// The last loss whose client is expected back.
     interrupted_at: Option<Instant>,
 }
@@ -174,6 +180,7 @@ impl RecordedLoss {
     fn next_stage(&self, verdict: Verdict) -> Stage {
         match (verdict, &self.loss.lease) {
             (_, None) | (Verdict::WillReconnect, Some(LostLease::Resumable { .. })) => Stage::Settled,
+            (Verdict::Exited, _) if self.loss.may_be_replaced => Stage::AbandonedAt(self.at + REDO_TIME),
             (Verdict::Exited, _) => Stage::AbandonedAt(self.at),
             (Verdict::Unclear, _) => Stage::Unclear,
             (Verdict::WillReconnect, Some(LostLease::Bound(_))) => Stage::AbandonedAt(self.at + RECONNECT_WINDOW),
@@ -191,8 +198,12 @@ impl LossTable {
                 continue;
             }
             let is_resumable = matches!(recorded.loss.lease, Some(LostLease::Resumable { .. }));
-            let is_explained = self.disturbed_at.is_some_and(|at| recorded.at < at + AFTERMATH)
-                && (is_resumable || !context.has_lost_quorum);
+            let excused_at = if is_resumable || !context.has_lost_quorum {
+                self.disturbed_at
+            } else {
+                self.resumed_at
+            };
+            let is_explained = excused_at.is_some_and(|at| recorded.at < at + AFTERMATH);
             let verdict = if is_explained {
                 Verdict::WillReconnect
             } else if !recorded.counts_as_lost(context.deadlines) {
@@ -242,7 +253,14 @@ impl LostConnections {
         }
     }
 
-    /// This member was paused, or has no stable quorum. Clients close their connections for such reasons.
+    /// This member was paused. That explains a closed connection even if the member has lost quorum in the meantime.
+    pub(crate) fn note_pause(&self, now: Instant) {
+        let mut table = self.0.lock();
+        table.disturbed_at = Some(now);
+        table.resumed_at = Some(now);
+    }
+
+    /// This member has no stable quorum. Clients close their connections for that reason.
     pub(crate) fn note_disturbance(&self, now: Instant) {
         self.0.lock().disturbed_at = Some(now);
     }
@@ -357,6 +375,8 @@ mod tests {
         holder: Arc<dyn LeaseHolder>,
         survivors: Vec<TrackedConnection>,
         lost_at: Instant,
+        has_lost_quorum: bool,
+        are_clients_failing_over: bool,
         proxy_uptime: Option<Range<Instant>>,
     }
 
@@ -372,6 +392,8 @@ mod tests {
                 losses: LostConnections::default(),
                 holder: Arc::new(Holder),
                 lost_at: start + Duration::from_secs(1),
+                has_lost_quorum: false,
+                are_clients_failing_over: false,
                 proxy_uptime: None,
             }
         }
@@ -384,6 +406,7 @@ mod tests {
                 host: Ipv4Addr::new(10, 0, 1, client).into(),
                 proxy,
                 is_clean,
+                may_be_replaced: self.are_clients_failing_over,
                 lease: Some(if is_resumable {
                     LostLease::Resumable { id, holder }
                 } else {
@@ -398,7 +421,7 @@ mod tests {
                 deadlines: &self.deadlines,
                 connections: &self.connections,
                 grace: GRACE,
-                has_lost_quorum: false,
+                has_lost_quorum: self.has_lost_quorum,
                 proxy_uptime: self.proxy_uptime.clone(),
             }
         }
@@ -471,6 +494,33 @@ mod tests {
         member.lose(1, None, true, false);
         member.losses.note_disturbance(member.lost_at);
         assert_eq!(member.abandoned(), [(38, 1)]);
+    }
+
+    #[test]
+    fn a_client_in_a_failover_gets_time_to_register_again() {
+        for (is_clean, is_disturbed, after) in [(false, false, 5), (true, false, 5), (true, true, 38)] {
+            let mut member = Member::new(5, None);
+            member.are_clients_failing_over = true;
+            member.lose(0, None, false, is_clean);
+            if is_disturbed {
+                member.losses.note_disturbance(member.lost_at);
+            }
+            assert_eq!(member.abandoned(), [(after, 1)]);
+        }
+    }
+
+    #[test]
+    fn in_a_long_outage_only_a_pause_explains_a_closed_nacos_connection() {
+        for (was_paused, after) in [(false, 1), (true, 38)] {
+            let mut member = Member::new(5, None);
+            member.has_lost_quorum = true;
+            member.lose(0, None, false, false);
+            member.losses.note_disturbance(member.lost_at);
+            if was_paused {
+                member.losses.note_pause(member.lost_at);
+            }
+            assert_eq!(member.abandoned(), [(after, 1)]);
+        }
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub enum Bug {
     BlindMerge,
     /// A closed connection counts as open while one of its requests is waiting.
     LingeringConnection,
+    /// A Nacos client that reconnects twice in a row counts as crashed.
+    MistakenReconnect,
     /// A member drops its provisional registrations when quorum is restored.
     DroppedOverlay,
     /// A merge restores a ZooKeeper session that has expired.

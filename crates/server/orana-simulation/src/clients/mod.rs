@@ -50,6 +50,8 @@ pub(crate) trait Registrar {
     async fn ping(&mut self) -> Option<Contact> {
         None
     }
+    /// Closes a working connection, so that the next request goes to another member.
+    fn switch_server(&mut self) {}
     /// Completes when the client has lost its connection and does not wait for the next heartbeat.
     async fn disconnected(&mut self) {
         std::future::pending().await

@@ -245,6 +245,11 @@ impl Registrar for NacosGrpcClient {
         Some(self.contact())
     }
 
+    fn switch_server(&mut self) {
+        self.connection = None;
+        self.route.fail_over();
+    }
+
     async fn disconnected(&mut self) {
         if let Some(connection) = &mut self.connection {
             while connection.pushes.recv().await.is_some() {}

@@ -19,6 +19,10 @@ pub(crate) const SELF_PRESERVATION: Duration = Duration::from_secs(10);
 pub(crate) const CONNECTION_LEASE: Duration = Duration::from_secs(40);
 /// How long a member asks the others if the only connection that it had from the load balancer has closed.
 const LONE_CONNECTION_GRACE: Duration = Duration::from_secs(8);
+/// For this long after a Nacos gRPC client has reconnected, a closed connection may mean that it has reconnected again.
+const FAILOVER_TIME: Duration = Duration::from_secs(10);
+/// How long its instances then wait for it.
+const FAILOVER_GRACE: Duration = Duration::from_secs(5);
 /// For an election, and for the next check of the deadlines.
 const EXPIRY_DELAY: Duration = Duration::from_secs(5);
 /// Leases stay paused for this long after an overload.
@@ -51,6 +55,14 @@ impl Provider {
         self.started <= at && self.stopped.is_none_or(|stopped| at < stopped)
     }
 
+    /// How long a member waits for a Nacos gRPC client whose connection closes at `closed`.
+    fn failover_grace(&self, closed: Time) -> Duration {
+        match self.registrations[..] {
+            [_, .., repeated] if closed < repeated.at + FAILOVER_TIME => FAILOVER_GRACE,
+            _ => Duration::ZERO,
+        }
+    }
+
     /// The heartbeats that cover a period, or `None` if there was a gap.
     pub(crate) fn heartbeats_covering(&self, period: Range<Time>) -> Option<&[Contact]> {
         let first = self.heartbeats.iter().rposition(|contact| contact.at <= period.start)?;
@@ -81,7 +93,8 @@ impl History {
         let lease = match provider.protocol {
             Protocol::NacosGrpc if provider.is_awaiting_redo => CONNECTION_LEASE,
             Protocol::NacosGrpc if faults.is_calm(exited) && faults.is_calm(exited.saturating_add(EXPIRY_DELAY)) => {
-                return exited.saturating_add(self.balancer_detection_delay(provider, exited));
+                let delay = self.balancer_detection_delay(provider, exited);
+                return exited.saturating_add(delay.max(provider.failover_grace(exited)));
             }
             Protocol::NacosGrpc => CONNECTION_LEASE,
             _ => LEASE,

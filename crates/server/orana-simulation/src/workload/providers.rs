@@ -40,6 +40,7 @@ struct ProviderProcess {
     protocol: Protocol,
     registration: Registration,
     has_redo_timer: bool,
+    has_double_reconnects: bool,
     is_terminating: Rc<Cell<bool>>,
 }
 
@@ -105,6 +106,7 @@ fn start_provider(site: &Rc<Site>, service: Service, slot: Slot, end: Time) {
             protocol,
             registration,
             has_redo_timer: site.plan.has_redo_timer && protocol == Protocol::NacosGrpc,
+            has_double_reconnects: site.plan.has_double_reconnects && protocol == Protocol::NacosGrpc,
             is_terminating: Rc::default(),
         };
         script::spawn(supervise(site.clone(), provider, end));
@@ -171,9 +173,15 @@ impl ProviderProcess {
         };
         while !self.is_terminating.get() {
             if let Ok(contact) = self.write("registers", client.register(&self.registration)).await {
+                let has_failed_over =
+                    with_history(|history| history.keeps_registration(&history.providers[self.index], contact.at));
                 self.record(|provider| provider.registrations.push(contact));
                 self.record(|provider| provider.heartbeats.push(contact));
                 self.record(|provider| provider.is_awaiting_redo = false);
+                if self.has_double_reconnects && has_failed_over && one_in(2) {
+                    self.reconnect_again(&mut client).await;
+                    continue;
+                }
                 self.send_heartbeats(&mut client).await;
                 if self.has_redo_timer {
                     self.wait_for_redo(&mut client).await;
@@ -230,6 +238,15 @@ impl ProviderProcess {
                 Err(failure) => record_failure(self.topic(), &self.describe("sends a heartbeat"), &failure),
             }
         }
+    }
+
+    /// Gives up a connection that it has just registered on, and waits for the Java client's 3-second redo timer.
+    async fn reconnect_again(&self, client: &mut impl Registrar) {
+        sleep(millis(0..1_500)).await;
+        note(self.topic(), self.describe("reconnects a second time"));
+        client.switch_server();
+        self.record(|provider| provider.is_awaiting_redo = true);
+        sleep(millis(0..3_000)).await;
     }
 
     /// Reconnects at once, but returns only when the timer fires or the process terminates.

@@ -195,6 +195,7 @@ impl Drop for LeaseBinding {
                 host: self.host,
                 proxy: None,
                 is_clean: false,
+                may_be_replaced: false,
                 lease: Some(orana_member::LostLease::Resumable {
                     id: self.lease,
                     holder: Arc::downgrade(&self.holder) as _,

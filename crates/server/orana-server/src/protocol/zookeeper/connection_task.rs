@@ -523,6 +523,7 @@ impl ConnectionTask {
                 host: connection.peer.ip(),
                 proxy: connection.proxy(),
                 is_clean: false,
+                may_be_replaced: false,
                 lease: Some(orana_member::LostLease::Resumable {
                     id: session.lease,
                     holder: connection.weak_self.clone(),

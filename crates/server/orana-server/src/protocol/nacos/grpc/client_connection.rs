@@ -11,6 +11,7 @@ use ahash::RandomState;
 use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
+use orana_member::simulation::{Bug, has_bug};
 use orana_member::{
     ClientShare, ConnectionLoss, LeaseHolder, LostLease, MemberHandle, PendingWakeups, TrackedConnection,
 };
@@ -36,6 +37,8 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const SHED_TIMEOUT: Duration = Duration::from_secs(3);
 /// A client has repeated its subscriptions within this time after it reconnected, even under overload.
 const RESUBSCRIPTION_TIME: Duration = Duration::from_secs(60);
+/// A client's second reconnect completes within this time, even if it first tries two members that do not respond.
+const FAILOVER_TIME: Duration = Duration::from_secs(10);
 /// The labels from the settings of an application start like this.
 const LABEL_PREFIX: &str = "app_";
 /// Of a key with its value.
@@ -191,6 +194,12 @@ impl ClientConnection {
         self.has_reconnected.store(true, Ordering::Relaxed);
     }
 
+    /// Whether the client may be about to replace this connection. The Java `RpcClient` reconnects twice if both its health
+    /// check and its stream have failed, and can repeat its registrations in between.
+    fn is_failing_over(&self) -> bool {
+        self.has_reconnected.load(Ordering::Relaxed) && self.connected_at.elapsed() < FAILOVER_TIME
+    }
+
     /// Whether its subscriptions most likely repeat those of its previous connection. The protocol does not say so, but
     /// the SDKs repeat their registrations first.
     pub(super) fn is_resubscribing(&self) -> bool {
@@ -317,10 +326,16 @@ impl ClientConnection {
         if let Some(unused) = unused {
             self.member.revoke_instance_lease(unused);
         }
+        let may_be_replaced = lease.is_some() && self.is_failing_over() && !has_bug(Bug::MistakenReconnect);
+        if may_be_replaced {
+            // Drains wait for the client to subscribe again.
+            self.tracked.note_move(Instant::now());
+        }
         let loss = ConnectionLoss {
             host: self.peer.ip(),
             proxy: self.proxy,
             is_clean: unused.is_some() || self.has_closed_stream.load(Ordering::Relaxed),
+            may_be_replaced,
             lease: lease.map(LostLease::Bound),
         };
         self.member.report_lost_connection(loss, Instant::now());

@@ -181,7 +181,10 @@ async fn change_instances(
     if operation == RegisterOp::BatchRegisterInstance && !other_leases.is_empty() {
         Box::pin(replace_abandoned_batches(context, &service, lease, &other_leases)).await?;
     }
-    context.adapter.previous.review(other_leases);
+    // If this connection has closed in the meantime, only the earlier registrations keep the instances listed.
+    if connection.lease().is_some() {
+        context.adapter.previous.review(other_leases);
+    }
     Ok(())
 }
 
