@@ -206,6 +206,10 @@ impl Merge<'_> {
         let actions = &self.member.replica.recent_actions;
         let planned = self.member.provisional.read(|overlay| {
             let mut steps = overlay.plan(replicated, actions, self.began_at);
+            // The snapshot arrives before the first round, and the search visits whole services.
+            if self.written.is_empty() {
+                steps.extend(overlay.undecided_endings(replicated, actions, self.began_at));
+            }
             steps.retain(|step| !self.settled.contains(&step.subject));
             let mut subjects: BTreeSet<&Subject> = overlay.changes.keys().chain(&self.written).collect();
             for step in &steps {
@@ -221,7 +225,7 @@ impl Merge<'_> {
     async fn write_steps(&mut self, steps: Vec<MergeStep>) -> Result<(), MemberError> {
         let commands = steps.iter().map(MergeStep::timed_command).collect();
         let results = self.propose_all(commands).await?;
-        let mut incomplete_leases = BTreeSet::new();
+        let mut ending_leases = BTreeSet::new();
         for (step, result) in steps.into_iter().zip(results) {
             self.written.insert(step.subject.clone());
             let reason = match result {
@@ -232,6 +236,8 @@ impl Merge<'_> {
                 }
                 Ok(CommandOutcome { result: Ok(_), .. }) => {
                     self.applied += 1;
+                    // Another minority can have merged the client's deregistration since this round was planned.
+                    ending_leases.extend(step.abandoned_lease(&self.member.replica.recent_actions));
                     continue;
                 }
                 // The next round grants the lease again.
@@ -250,14 +256,13 @@ impl Merge<'_> {
             }
             self.rejected += 1;
             if let Subject::Registration(key) = &step.subject {
-                incomplete_leases.extend(key.client);
+                ending_leases.extend(key.client);
             }
             self.settled.insert(step.subject);
         }
         // A client with a shared lease notices only the loss of the lease.
-        self.settled
-            .extend(incomplete_leases.iter().copied().map(Subject::Lease));
-        let revocations = incomplete_leases.into_iter().map(CommandAction::Revoke);
+        self.settled.extend(ending_leases.iter().copied().map(Subject::Lease));
+        let revocations = ending_leases.into_iter().map(CommandAction::Revoke);
         self.propose_all(revocations.map(Command::of_server).collect()).await?;
         Ok(())
     }

@@ -35,6 +35,8 @@ pub(super) struct LastContact {
     at: Timestamp,
     /// When the replicated state has last received the same instance from another connection of the client.
     replaced_at: Option<Timestamp>,
+    /// The last deregistration that the fork already reflects. It can concern another Dubbo group at the same address.
+    known_deregistration: Option<Timestamp>,
 }
 
 impl LastContact {
@@ -80,6 +82,17 @@ impl MergeStep {
         }
     }
 
+    /// The lease of the connection whose registration this step creates, if its client has since left that connection.
+    pub(super) fn abandoned_lease(&self, actions: &RecentActions) -> Option<LeaseId> {
+        let Subject::Registration(key) = &self.subject else {
+            return None;
+        };
+        let contact = self.last_contact.as_ref()?;
+        let deregistration = actions.last(&contact.instance);
+        let unseen = deregistration.filter(|action| Some(action.at) > contact.known_deregistration);
+        key.client.filter(|_| contact.is_outdated(unseen))
+    }
+
     /// The command, stamped with the time of the client's request.
     pub(super) fn timed_command(&self) -> Command {
         self.command.clone().with_client_time(self.at)
@@ -115,6 +128,28 @@ impl Overlay {
         // This comes after the registrations, so that ending a lease does not remove what its client has replaced.
         steps.append(&mut endings);
         steps.retain(is_current);
+        steps
+    }
+
+    /// The endings of connections that [`Overlay::plan`] omits only because a snapshot does not say when a client sent
+    /// its request. Another member may know.
+    pub(super) fn undecided_endings(
+        &self,
+        replicated: &State,
+        actions: &RecentActions,
+        now: Timestamp,
+    ) -> Vec<MergeStep> {
+        let mut steps = Vec::new();
+        for (subject, change) in &self.changes {
+            if let Subject::Instance(instance) = subject {
+                steps.extend(self.plan_unseen_endings(instance, change.entry.at, replicated, now));
+            }
+        }
+        steps.retain(|step| {
+            matches!(step.subject, Subject::Lease(_))
+                && actions.last(&step.subject).is_none()
+                && step.is_superseded(None)
+        });
         steps
     }
 
@@ -259,8 +294,10 @@ impl Overlay {
         steps
     }
 
-    /// Ends the registrations that a client made on the side with quorum before it moved here and deregistered the
-    /// instance.
+    /// Ends the registrations that a client made elsewhere before it moved here and deregistered the instance.
+    ///
+    /// [`MergeStep::is_superseded`] protects later registrations. The time in the state cannot decide that alone,
+    /// because another minority may have merged an old registration a moment ago.
     fn plan_unseen_endings(
         &self,
         instance: &ClientInstance,
@@ -271,11 +308,10 @@ impl Overlay {
         let mut keys = replicated.registrations_of(instance);
         keys.retain(|key| {
             let subject = Subject::Registration(key.clone());
-            subject.stored_at(replicated) < Some(at)
-                && !self.changes.contains_key(&subject)
-                && key.client.is_none_or(|lease| !self.is_living(lease, now))
+            !self.changes.contains_key(&subject) && key.client.is_none_or(|lease| !self.is_living(lease, now))
         });
         let plan = |key: RegistrationKey| {
+            let stored_at = replicated.registration(&key).map(|stored| stored.changed_at);
             // If a connection is alive after all, only the loss of its lease makes its client register again.
             let (subject, action) = match key.client {
                 Some(lease) => (Subject::Lease(lease), CommandAction::Revoke(lease)),
@@ -285,7 +321,10 @@ impl Overlay {
                 ),
             };
             let command = Command::of_server(action);
-            self.step_of_change(StepKind::End, &subject, &Change { at, command }, replicated)
+            MergeStep {
+                stored_at,
+                ..self.step_of_change(StepKind::End, &subject, &Change { at, command }, replicated)
+            }
         };
         keys.into_iter().map(plan).collect()
     }
@@ -304,8 +343,10 @@ impl Overlay {
             replicated.client_instance(&other_key).as_ref() == Some(&instance)
         });
         let renewed_at = self.renewed_at(subject.lease_in(&self.state)?);
+        let instance = Subject::Instance(instance);
         Some(LastContact {
-            instance: Subject::Instance(instance),
+            known_deregistration: self.changed_at(&instance),
+            instance,
             at: renewed_at.map_or(changed_at, |renewed_at| renewed_at.max(changed_at)),
             replaced_at: others.iter().map(|other| other.changed_at).max(),
         })
