@@ -69,13 +69,28 @@ pub(super) fn build(platform: Platform) -> Result<BuiltBinary> {
     let arguments = ["--release", "--locked", "--package", "orana-cli", "--bin", "orana"];
     if platform.is_linux() {
         let target = format!("{triple}.{}", glibc::OLDEST);
-        run(zigbuild()?.arg("zigbuild").args(arguments).args(["--target", &target]))?;
+        let mut zigbuild = zigbuild()?;
+        zigbuild.arg("zigbuild").args(arguments).args(["--target", &target]);
+        // By default, cargo asks the linker to drop debug information, and zig then drops the symbol table as well.
+        run(zigbuild.args(["--config", "profile.release.package.orana-cli.strip=false"]))?;
         glibc::check(&path)?;
+        require_symbol_table(&path)?;
     } else {
         let mut cargo = cargo_command::command();
         run(cargo.arg("build").args(arguments).args(["--target", &triple]))?;
     }
     Ok(BuiltBinary { platform, path })
+}
+
+/// Fails if the backtrace of a panic in `binary` would be empty.
+fn require_symbol_table(binary: &Path) -> Result<()> {
+    let sections = output(Command::new("readelf").arg("--section-headers").arg(binary))?;
+    ensure!(
+        sections.contains(".symtab"),
+        "`{}` has no symbol table, which backtraces need; check the linker's strip options",
+        binary.display()
+    );
+    Ok(())
 }
 
 /// Compiles server, commands and SDK for macOS, with their C code. Linking would need Apple's frameworks.
