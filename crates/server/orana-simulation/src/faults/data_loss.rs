@@ -5,7 +5,9 @@ use std::io::Cursor;
 use super::fault_duration;
 use super::members::change_membership;
 use crate::cluster::Site;
+use crate::model::history::with_history;
 use crate::model::names::{Team, Topic};
+use crate::os::clock::now;
 use crate::os::random::{millis, one_in, pick};
 use crate::os::script::{execute, wait};
 use crate::timeline::note;
@@ -13,9 +15,14 @@ use crate::timeline::note;
 pub(super) async fn lose_disk(site: &Site) {
     let member = pick(&site.members);
     member.replace_disk();
+    let replaced_at = now();
     wait(fault_duration()).await;
-    // Another fault may have started it already, and then it would have to be wiped a second time.
-    if one_in(2) && !member.is_running() {
+    // If another fault has started it since, it has joined under a new ID, and a removal would need a second wipe.
+    let has_started = with_history(|history| {
+        let mut starts = history.member_starts.iter();
+        starts.any(|start| start.member == member.host.ip && start.at >= replaced_at)
+    });
+    if one_in(2) && !has_started {
         change_membership(site, "remove", member.host.ip).await;
     }
     member.start();
