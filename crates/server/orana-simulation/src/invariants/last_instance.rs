@@ -53,7 +53,7 @@ pub(super) fn check(history: &History, violations: &mut Vec<Violation>) {
                     .is_some_and(|registered| registered.at < window.horizon)
                 && history.is_in_service(instance, &window) == Some(true)
                 && is_last(history, instance, &window)
-                && !has_departed_successor(history, provider, view.contact.at)
+                && !successor_may_have_removed(history, provider, view.contact.at)
                 && !view.contains(instance)
             {
                 let problem = format!("lacks the last instance {instance}, although its lease has not ended");
@@ -70,15 +70,21 @@ fn is_last(history: &History, instance: InstanceId, window: &ReadWindow) -> bool
 }
 
 /// A successor of the same protocol can take over the registration, and then remove it with its own deregistration.
-fn has_departed_successor(history: &History, provider: &Provider, at: Time) -> bool {
+/// On ZooKeeper, it takes over by deleting the old znode, so the address is also missing until it has registered.
+fn successor_may_have_removed(history: &History, provider: &Provider, at: Time) -> bool {
+    let is_zookeeper = provider.protocol == Protocol::ZooKeeper;
     // Curator's service discovery gives each process a znode of its own.
-    if provider.protocol == Protocol::ZooKeeper && !provider.instance.service.is_dubbo() {
+    if is_zookeeper && !provider.instance.service.is_dubbo() {
         return false;
     }
-    history.providers_of(provider.instance).any(|other| {
-        other.protocol == provider.protocol
-            && other.started > provider.started
-            && other.stopped.is_some_and(|stopped| stopped <= at)
+    let horizon = history.disturbances.read_window(at).horizon;
+    let mut successors = history
+        .providers_of(provider.instance)
+        .filter(|other| other.protocol == provider.protocol && other.started > provider.started && other.started <= at);
+    successors.any(|successor| {
+        let has_stopped = successor.stopped.is_some_and(|stopped| stopped <= at);
+        let has_registered = successor.registrations.iter().any(|registered| registered.at < horizon);
+        has_stopped || (is_zookeeper && !has_registered)
     })
 }
 
@@ -168,6 +174,34 @@ mod tests {
                 }],
             });
             assert_eq!(violates(&history, Invariant::LastSuspectStays), expected, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_zookeeper_successor_that_is_registering_excuses_a_missing_suspect() {
+        let instance = InstanceId {
+            service: Service::DubboApplication,
+            ..FIRST
+        };
+        let cases = [
+            (Protocol::ZooKeeper, 30, false),
+            (Protocol::ZooKeeper, 31, true),
+            (Protocol::ZooKeeper, 34, true),
+            (Protocol::ZooKeeper, 35, false),
+            (Protocol::NacosHttp, 31, false),
+        ];
+        for (protocol, successor_second, expected) in cases {
+            let mut history = History::default();
+            history.providers.push(Provider {
+                registrations: vec![contact(successor_second)],
+                ..Provider::new(instance, protocol, Time::from_secs(successor_second))
+            });
+            let killed = Provider::new(instance, protocol, Time::ZERO);
+            assert_eq!(
+                successor_may_have_removed(&history, &killed, Time::from_secs(34)),
+                expected,
+                "{protocol:?} successor at {successor_second} s"
+            );
         }
     }
 }
