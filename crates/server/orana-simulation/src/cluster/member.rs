@@ -93,14 +93,20 @@ impl Member {
             return;
         }
         note(Topic::Cluster, format!("member {} starts", self.host.ip));
+        let start = Contact {
+            member: self.host.ip,
+            at: now(),
+        };
+        let clock_offset = self.host.clock_offset_seconds.get();
+        let has_peers = self.settings.iter().any(|(name, _)| name == "peers");
         with_history(|history| {
-            if self.host.clock_offset_seconds.get() > 0 {
-                history.started_with_clock_ahead.get_or_insert(now());
+            if clock_offset > 0 {
+                history.started_with_clock_ahead.get_or_insert(start.at);
             }
-            history.member_starts.push(Contact {
-                member: self.host.ip,
-                at: now(),
-            })
+            if clock_offset < 0 && !has_peers {
+                history.starts_in_the_past.push(start);
+            }
+            history.member_starts.push(start);
         });
         let mut flags = self.settings.clone();
         flags.push(("data".to_owned(), self.directory.borrow().display().to_string()));

@@ -130,4 +130,62 @@ fn application_views(history: &History) -> impl Iterator<Item = (&Consumer, &Lis
     history
         .list_views()
         .filter(|(consumer, _)| consumer.protocol != Protocol::Console)
+        .filter(|(consumer, view)| !skipped_first_list_from_the_past(history, consumer, view))
+}
+
+/// Whether a Nacos client has skipped its first list from a server that restarted with its clock behind. No server can
+/// prevent that, because the client does not say which timestamp it has. Any later list must be accepted.
+fn skipped_first_list_from_the_past(history: &History, consumer: &Consumer, view: &ListView) -> bool {
+    let Some(skipped_at) = view.ignores_server_since else {
+        return false;
+    };
+    let previous = consumer.views.iter().rfind(|view| view.contact.at < skipped_at);
+    previous.is_some_and(|previous| {
+        let mut starts = history.starts_in_the_past.iter();
+        starts
+            .any(|start| start.member == view.contact.member && (previous.contact.at..=skipped_at).contains(&start.at))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+    use crate::model::history::Contact;
+    use crate::model::names::{Service, SiteId};
+
+    fn contact(second: u64) -> Contact {
+        Contact {
+            member: Ipv4Addr::LOCALHOST,
+            at: Time::from_secs(second),
+        }
+    }
+
+    #[test]
+    fn only_the_first_list_after_a_start_in_the_past_may_be_skipped() {
+        let view = |second, skipped_second: Option<u64>| ListView {
+            contact: contact(second),
+            addresses: [].into(),
+            ignores_server_since: skipped_second.map(Time::from_secs),
+        };
+        for (start_second, checked_seconds) in [
+            (None, &[10, 20, 30, 40][..]),
+            (Some(5), &[10, 20, 30, 40]),
+            (Some(15), &[10, 40]),
+            (Some(25), &[10, 20, 30, 40]),
+        ] {
+            let mut history = History::default();
+            history.starts_in_the_past.extend(start_second.map(contact));
+            history.consumers.push(Consumer {
+                host: Ipv4Addr::LOCALHOST,
+                site: SiteId::East,
+                service: Service::Shop,
+                protocol: Protocol::NacosGrpc,
+                views: vec![view(10, None), view(20, Some(20)), view(30, Some(20)), view(40, None)],
+            });
+            let checked = Vec::from_iter(application_views(&history).map(|(_, view)| view.contact.at.as_secs()));
+            assert_eq!(checked, checked_seconds, "start at {start_second:?}");
+        }
+    }
 }

@@ -18,6 +18,8 @@ pub(crate) struct History {
     pub(crate) member_starts: Vec<Contact>,
     /// When a member first started while the clock of its host was ahead.
     pub(crate) started_with_clock_ahead: Option<Time>,
+    /// The starts of a single server while the clock of its host was behind. It has no other source of time.
+    pub(crate) starts_in_the_past: Vec<Contact>,
     /// When a member got so little CPU time that it was overloaded.
     pub(crate) overloads: Vec<Range<Time>>,
     pub(crate) providers: Vec<Provider>,
