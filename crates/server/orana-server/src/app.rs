@@ -42,7 +42,7 @@ use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
 pub use self::ready_report::ReadyReport;
-use crate::admission::{Admission, RpcSupervisor};
+use crate::admission::{Admission, ClientListener, RpcSupervisor};
 use crate::config::{ServerConfig, TlsMode};
 use crate::http;
 use crate::member_addresses::{AdvertisedPort, announce_address};
@@ -147,22 +147,32 @@ async fn run_until_shutdown(
     tasks.spawn_restarting("login-timeouts", &admission, Admission::run);
     let cluster = cluster_config(&config, identity.as_ref()).await?;
     let (progress, starting) = watch::channel(StartProgress::default());
-    let mut http_ports = Vec::new();
-    for (protocol, listener) in ports.http {
-        let address = listener.address();
-        let port = HttpPort::new(
+    let new_http_port = |protocol, address| {
+        HttpPort::new(
             protocol,
             address,
             &config,
             identity.clone(),
             starting.clone(),
             tasks.stopping(),
-        );
-        tasks.spawn_graceful(
-            "http-listener",
-            http::serve(listener, port.site.clone(), SHUTDOWN_TIMEOUT),
-        );
+        )
+    };
+    let mut http_ports = Vec::new();
+    for (protocol, listener) in ports.http {
+        let port = new_http_port(protocol, listener.address());
+        serve_http(listener, &port, &tasks);
         http_ports.push(port);
+    }
+    if let Some(nacos) = &ports.reserved.nacos {
+        // The `ready` line names the Nacos port right after that of the HTTP API.
+        let has_api = config.http.is_some()
+            && http_ports
+                .first()
+                .is_some_and(|port| port.protocol == ProtocolKind::Http);
+        http_ports.insert(
+            usize::from(has_api),
+            new_http_port(ProtocolKind::Nacos, nacos.bound.address),
+        );
     }
 
     let member = tokio::select! {
@@ -299,7 +309,9 @@ fn accept_clients(
             async move { drop(tokio::join!(accepting, service)) },
         );
     }
-    if let Some(port) = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos) {
+    let nacos_port = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos);
+    let nacos_listener = ports.nacos.map(ReservedSocket::listen).transpose()?;
+    if let Some(port) = nacos_port {
         let grpc = nacos::grpc::NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
         let grpc = grpc.map_err(|source| ServerError::Bind {
             key: "nacos",
@@ -314,6 +326,9 @@ fn accept_clients(
     let routes = Vec::from_iter(http_ports.iter().map(|port| (port, adapters.routes(port))));
     for (port, routes) in routes.into_iter().rev() {
         port.site.routes.get_or_init(|| routes);
+    }
+    if let Some((listener, port)) = nacos_listener.zip(nacos_port) {
+        serve_http(listener, port, tasks);
     }
 
     let nacos_address = HttpPort::address_of(http_ports, ProtocolKind::Nacos);
@@ -330,6 +345,13 @@ fn accept_clients(
         );
     }
     Ok(addresses)
+}
+
+fn serve_http(listener: ClientListener, port: &HttpPort, tasks: &Supervisor) {
+    tasks.spawn_graceful(
+        "http-listener",
+        http::serve(listener, port.site.clone(), SHUTDOWN_TIMEOUT),
+    );
 }
 
 async fn shut_down(member: &MemberHandle, tasks: &Supervisor) {

@@ -1,4 +1,5 @@
-//! The ports with HTTP. They answer from the first moment, so that probes can tell a slow start from a dead process.
+//! The ports with HTTP. Except for the Nacos port, they respond from the start, so that probes can tell a slow start
+//! from a dead process.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};

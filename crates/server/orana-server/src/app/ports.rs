@@ -35,6 +35,9 @@ pub(super) struct ReservedPorts {
     pub(super) zookeeper: Option<ReservedSocket>,
     pub(super) dubbo: Option<ReservedSocket>,
     pub(super) monitor: Option<ReservedSocket>,
+    /// A Nacos client whose first login fails registers without a token, and its application exits. A load balancer
+    /// that has not noticed a restart retries a refused connection at another member, but not an error response.
+    pub(super) nacos: Option<ReservedSocket>,
     pub(super) nacos_grpc: Option<ReservedSocket>,
 }
 
@@ -68,7 +71,7 @@ impl BoundPorts {
         let zookeeper = for_zookeeper.reserve(PortKind::ZooKeeper, config.zookeeper).await?;
         let dubbo = for_dubbo.reserve(PortKind::Dubbo, config.dubbo).await?;
         let monitor = for_dubbo.reserve(PortKind::Monitor, config.monitor).await?;
-        let (nacos, nacos_grpc) = for_http.bind_nacos().await?;
+        let (nacos, nacos_grpc) = for_http.reserve_nacos().await?;
         let eureka = for_http.listen(PortKind::Eureka, config.eureka).await?;
         let api = for_http.listen(PortKind::Http, config.http).await?;
         let console = for_http
@@ -76,7 +79,6 @@ impl BoundPorts {
             .await?;
         let http = [
             (ProtocolKind::Http, api),
-            (ProtocolKind::Nacos, nacos),
             (ProtocolKind::Eureka, eureka),
             (ProtocolKind::Http, console),
         ];
@@ -89,6 +91,7 @@ impl BoundPorts {
                 zookeeper,
                 dubbo,
                 monitor,
+                nacos,
                 nacos_grpc,
             },
         })
@@ -98,8 +101,10 @@ impl BoundPorts {
 impl ReservedSocket {
     /// Fails if another process has started listening on the port in the meantime.
     pub(super) fn listen(self) -> Result<ClientListener, ServerError> {
-        let listening = self.socket.listen(ACCEPT_BACKLOG);
-        listening
+        // Accepted connections inherit the option, and a restart needs it on those that are in `TIME_WAIT`.
+        self.socket
+            .set_reuseaddr(true)
+            .and_then(|()| self.socket.listen(ACCEPT_BACKLOG))
             .and_then(|socket| ClientListener::new(self.admission, self.kind, socket, self.tls))
             .map_err(|source| self.bound.error(source))
     }
@@ -149,37 +154,47 @@ impl PortBinder<'_> {
         Ok(bound.map(|(listener, _)| listener))
     }
 
-    /// Listens for Nacos clients and reserves their port for gRPC. Clients derive one from the other, so by default
-    /// the protocol adapter has both or none.
-    async fn bind_nacos(&self) -> Result<(Option<ClientListener>, Option<ReservedSocket>), ServerError> {
-        let Some(listener) = self.listen(PortKind::Nacos, self.config.nacos).await? else {
+    /// Reserves the Nacos ports for HTTP and gRPC. Clients derive one from the other, so by default the protocol
+    /// adapter has both or none.
+    async fn reserve_nacos(&self) -> Result<(Option<ReservedSocket>, Option<ReservedSocket>), ServerError> {
+        let Some(address) = self.config.nacos else {
             return Ok((None, None));
         };
+        let Some(mut http) = self.reserve_for_nacos(PortKind::Nacos, address).await? else {
+            return Ok((None, None));
+        };
+        // The system has chosen the port if the setting has port 0.
+        http.bound.address = http.socket.local_addr().map_err(|source| http.bound.error(source))?;
         let grpc = match self.config.nacos_grpc {
             GrpcAddress::Off => None,
             GrpcAddress::At(address) => self.reserve(PortKind::NacosGrpc, Some(address)).await?,
             GrpcAddress::Derived => {
-                let Some(derived) = self.reserve_derived(listener.address()).await? else {
+                let address =
+                    nacos::grpc::grpc_address(http.bound.address).map_err(|source| http.bound.error(source))?;
+                let Some(derived) = self.reserve_for_nacos(PortKind::NacosGrpc, address).await? else {
                     return Ok((None, None));
                 };
                 Some(derived)
             }
         };
-        Ok((Some(listener), grpc))
+        Ok((Some(http), grpc))
     }
 
-    /// Returns nothing if `nacos` is the default, and another process uses the derived port.
-    async fn reserve_derived(&self, nacos: SocketAddr) -> Result<Option<ReservedSocket>, ServerError> {
+    /// Reserves an address that follows from the setting `nacos`. Returns nothing if that setting has its default, and
+    /// another process uses the address.
+    async fn reserve_for_nacos(
+        &self,
+        kind: PortKind,
+        address: SocketAddr,
+    ) -> Result<Option<ReservedSocket>, ServerError> {
         let key = PortKind::Nacos.setting();
-        let derived = nacos::grpc::grpc_address(nacos);
-        let address = derived.map_err(|source| BoundAddress { key, address: nacos }.error(source))?;
         let bound = if self.config.optional_ports.contains(&key) {
-            let socket = bind_socket(address).inspect_err(|error| warn_of_missing_port(key, address, error));
+            let socket = bind_exclusively(address).inspect_err(|error| warn_of_missing_port(key, address, error));
             socket.ok().map(|socket| (socket, BoundAddress { key, address }))
         } else {
-            bind(key, Some(address), async |address| bind_socket(address)).await?
+            bind(key, Some(address), async |address| bind_exclusively(address)).await?
         };
-        Ok(bound.map(|(socket, bound)| self.reserved(PortKind::NacosGrpc, socket, bound)))
+        Ok(bound.map(|(socket, bound)| self.reserved(kind, socket, bound)))
     }
 }
 
@@ -234,12 +249,56 @@ pub(super) async fn bind<T>(
 /// Binds a socket. `SO_REUSEADDR` allows a restart while connections of the previous process are in
 /// `TIME_WAIT`.
 pub(super) fn bind_socket(address: SocketAddr) -> io::Result<TcpSocket> {
-    let socket = if address.is_ipv4() {
-        TcpSocket::new_v4()?
-    } else {
-        TcpSocket::new_v6()?
-    };
+    let socket = new_socket(address)?;
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     Ok(socket)
+}
+
+/// Binds without `SO_REUSEADDR` unless connections in `TIME_WAIT` require it. With that option, Linux lets a second
+/// server on this host bind the address until the first one listens.
+fn bind_exclusively(address: SocketAddr) -> io::Result<TcpSocket> {
+    let socket = new_socket(address)?;
+    match socket.bind(address) {
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => bind_socket(address),
+        bound => bound.map(|()| socket),
+    }
+}
+
+fn new_socket(address: SocketAddr) -> io::Result<TcpSocket> {
+    if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpStream;
+
+    use super::*;
+    use crate::config::ConfigSources;
+
+    #[tokio::test]
+    async fn the_nacos_port_is_reserved_but_refuses_connections_until_the_server_opens_it() {
+        let disabled = ["zookeeper", "dubbo", "monitor", "nacos-grpc", "eureka", "http"];
+        let mut flags = Vec::from_iter(disabled.map(|key| (key.to_owned(), "off".to_owned())));
+        flags.push(("nacos".to_owned(), "127.0.0.1:0".to_owned()));
+        let sources = ConfigSources {
+            flags,
+            ..ConfigSources::default()
+        };
+        let config = ServerConfig::load(&sources).unwrap().config;
+        let admission = Admission::new(&config, None);
+        let ports = BoundPorts::bind(&config, None, &admission).await.unwrap();
+        let nacos = ports.reserved.nacos.unwrap();
+        let address = nacos.bound.address;
+
+        let error = TcpStream::connect(address).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
+        assert_eq!(bind_exclusively(address).unwrap_err().kind(), io::ErrorKind::AddrInUse);
+        let _listener = nacos.listen().unwrap();
+        TcpStream::connect(address).await.unwrap();
+    }
 }
