@@ -8,6 +8,10 @@ use serde_json::Value;
 use tokio::runtime::{Builder, Runtime};
 use zookeeper_client::{Acls, Client, CreateMode, Error};
 
+/// The client gives up on a request after two fifths of this time. On a busy host, an unoptimized server needs several
+/// seconds for the largest requests.
+const SESSION_TIMEOUT: Duration = Duration::from_secs(40);
+
 /// Accesses the tree of a server.
 #[derive(Debug)]
 pub struct TreeClient {
@@ -82,7 +86,7 @@ impl TreeClient {
     fn with_client<T>(&self, question: impl AsyncFnOnce(Client) -> Result<T>) -> Result<T> {
         self.runtime.block_on(within(async {
             let mut connector = Client::connector()
-                .with_session_timeout(Duration::from_secs(6))
+                .with_session_timeout(SESSION_TIMEOUT)
                 .with_fail_eagerly();
             if let Some(login) = &self.login {
                 connector = connector.with_auth("digest", login.as_bytes());
