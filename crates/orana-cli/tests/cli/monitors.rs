@@ -1,14 +1,15 @@
 //! Tests the interfaces for monitoring a running server: the admin HTTP API and the four-letter words.
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use orana_wire::zookeeper::request::{CreateRequest, PathAndWatch};
 use orana_wire::zookeeper::{Acl, ClientRequest, ConnectRequest, ConnectResponse};
 
-use crate::running::{Server, WAIT_LIMIT, eventually};
+use crate::running::{Server, WAIT_LIMIT, eventually, free_address};
 
 /// Sends `text` and reads until the server closes the connection.
 fn exchange(address: &str, text: &str) -> String {
@@ -24,8 +25,12 @@ fn exchange(address: &str, text: &str) -> String {
 
 /// Returns the status code and the body.
 fn get(server: &Server, path: &str) -> (String, String) {
+    get_from(server.address("http"), path)
+}
+
+fn get_from(address: &str, path: &str) -> (String, String) {
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    let response = exchange(server.address("http"), &request);
+    let response = exchange(address, &request);
     let (head, body) = response.split_once("\r\n\r\n").expect("a head and a body");
     let status = head.split(' ').nth(1).expect("a status");
     (status.to_owned(), body.to_owned())
@@ -296,6 +301,32 @@ fn members_report_their_roles_and_the_loss_of_the_quorum() {
         (metric(survivor, "orana_up"), metric(survivor, "orana_has_quorum")),
         ("1".into(), "0".into())
     );
+}
+
+/// A load balancer tries another member after a refused connection, but passes an error response on to the client.
+#[test]
+fn a_starting_member_is_live_but_refuses_nacos_clients() {
+    let [peer, other_peer, http, nacos] = std::array::from_fn(|_| free_address());
+    let peers = format!("{peer},{other_peer}");
+    let start = |name, peer, ports: &[&str]| {
+        let cluster = ["--peer", peer, "--peers", &peers];
+        Server::start(name, &[&cluster, ports].concat())
+    };
+    let ports = ["--http", &http, "--nacos", &nacos, "--nacos-grpc", "127.0.0.1:0"];
+    thread::scope(|scope| {
+        // A new cluster starts only once all of its members are running.
+        let first = scope.spawn(|| start("monitors-starting-1", &peer, &ports));
+        eventually("the HTTP port", || TcpStream::connect(&http).is_ok());
+        let statuses = ["/health/live", "/health/ready"].map(|path| get_from(&http, path).0);
+        let nacos_error = TcpStream::connect(&nacos).err().map(|error| error.kind());
+
+        // The assertions come last, because a panic would leave the first member waiting forever.
+        let _second = start("monitors-starting-2", &other_peer, &["--http", "off"]);
+        let _first = first.join().expect("the first member starts");
+        assert_eq!(statuses, ["200", "503"]);
+        assert_eq!(nacos_error, Some(ErrorKind::ConnectionRefused));
+        assert_eq!(get_from(&nacos, "/nacos/v1/console/health/liveness").0, "200");
+    });
 }
 
 #[test]

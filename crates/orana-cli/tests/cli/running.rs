@@ -56,19 +56,14 @@ impl Server {
 
     /// Starts the server with the data of an earlier one.
     pub(crate) fn start_with_data(data: &Path, settings: &[&str]) -> Server {
+        // Their default addresses would conflict with those of other tests.
+        let unused_ports = ["--nacos", "--eureka"]
+            .into_iter()
+            .filter(|flag| !settings.contains(flag));
         let mut process = Command::new(env!("CARGO_BIN_EXE_orana"))
-            .args([
-                "server",
-                "--config",
-                "/dev/null",
-                "--zookeeper",
-                "127.0.0.1:0",
-                "--nacos",
-                "off",
-                "--eureka",
-                "off",
-                "--data",
-            ])
+            .args(["server", "--config", "/dev/null", "--zookeeper", "127.0.0.1:0"])
+            .args(unused_ports.flat_map(|flag| [flag, "off"]))
+            .arg("--data")
             .arg(data)
             .args(settings)
             .env_clear()
