@@ -94,17 +94,18 @@ fn a_provider_with_two_registries_stays_when_either_one_is_disabled() {
             .map(|consumer| consumer.ready())
             .collect::<Result<_>>()?;
         let (ports, tree) = (cluster.ports[0], TreeClient::new(cluster.members.server(0).address())?);
-        for (command, through) in [
-            ("OFF zookeeper", "nacos"),
-            ("ON zookeeper", "zookeeper"),
-            ("OFF nacos", "zookeeper"),
+        for (command, enabled) in [
+            ("OFF zookeeper", &["nacos"][..]),
+            // The newer registration is listed. The Nacos client registers again if a rebalancing moves it.
+            ("ON zookeeper", &["zookeeper", "nacos"]),
+            ("OFF nacos", &["zookeeper"]),
         ] {
             provider.peer.request(command, "SWITCHED", TIMEOUT)?;
             // Dubbo applies a new list within 5 s.
             sleep(Duration::from_secs(6));
             let listed = ports.http_list(&format!("%2Fdubbo%2F{SERVICE}%2Fproviders"))?;
             ensure!(
-                listed.len() == 1 && listed[0]["registered_through"] == through,
+                listed.len() == 1 && enabled.iter().any(|name| listed[0]["registered_through"] == *name),
                 "after {command}: {listed:?}"
             );
             ensure!(dubbo::registered_ports(&tree)? == [provider.port]);

@@ -61,8 +61,10 @@ final class LockScenarios {
         try (CuratorFramework holder = TestClients.open(stage.address()); CuratorFramework other = TestClients.open(stage.address())) {
             InterProcessMutex held = new InterProcessMutex(holder, path);
             held.acquire();
-            that("a second one waits in vain", !new InterProcessMutex(other, path).acquire(300, TimeUnit.MILLISECONDS));
-            equal("it left nothing behind", 1, held.getParticipantNodes().size());
+            InterProcessMutex wanted = new InterProcessMutex(other, path);
+            that("a second one waits in vain", !wanted.acquire(300, TimeUnit.MILLISECONDS));
+            // Only the session that deleted the node is sure to see that. The holder's server may lag.
+            equal("it left nothing behind", 1, wanted.getParticipantNodes().size());
             held.release();
         }
     }
