@@ -322,7 +322,10 @@ fn a_leader_with_a_full_disk_hands_over_and_follows_once_there_is_space() {
         let (others, next) = cluster.roles()?;
         ensure!(next != leader, "the member with the full disk leads");
         eprintln!("after {} writes, member {next} leads {others:?}", written.0.len());
-        let mut reader = RawClient::connect(ports[leader].number, SESSION_MS)?;
+        // The member sends new clients to the others, and opens a session only for one that keeps asking.
+        let mut reader = eventually(REACTION_TIMEOUT, || {
+            Ok(RawClient::connect(ports[leader].number, SESSION_MS)?)
+        })?;
         ensure!(
             reader.call(&requests::exists(&path(0)))?.is_ok(),
             "the member answers no reads"
