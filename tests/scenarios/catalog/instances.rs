@@ -1,6 +1,7 @@
 //! Instances that several clients and protocols register, read and switch.
 
 use std::collections::BTreeMap;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -283,6 +284,40 @@ fn enabling_a_dubbo_provider_lifts_the_weight_zero_of_a_nacos_script() {
             ..ChangeInstance::default()
         })?;
         ensure!(clients.ports.nacos_list(service)?.len() == 1);
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn disabling_an_instance_that_is_deregistering_fails_only_without_effect() {
+    with_server("disable-while-deregistering", |_, clients| {
+        let provider = ProtocolClients::new(clients.ports)?;
+        for round in 0..50 {
+            let service = format!("shop-{round}");
+            nacos_instance(&provider, "POST", &service, "1", &[])?;
+            // Without a second instance, the service disappears as well.
+            let others = round % 2;
+            if others > 0 {
+                nacos_instance(&provider, "POST", &service, "2", &[])?;
+            }
+            let disable = ChangeInstance {
+                id: service.clone(),
+                address: format!("{HOST}:1"),
+                enabled: Some(false),
+                ..ChangeInstance::default()
+            };
+            let response = thread::scope(|scope| {
+                let disabling = scope.spawn(|| clients.operate(&disable));
+                nacos_instance(&provider, "DELETE", &service, "1", &[]).map(|()| disabling.join().unwrap())
+            })?;
+
+            nacos_instance(&provider, "POST", &service, "1", &[])?;
+            let is_disabled = clients.ports.nacos_list(&service)?.len() == others;
+            ensure!(is_disabled == response.is_ok(), "{service}: {response:?}");
+            if let Ok(instance) = response {
+                ensure!(instance.process.state == InstanceState::Disabled, "{instance:?}");
+            }
+        }
         Ok(())
     });
 }

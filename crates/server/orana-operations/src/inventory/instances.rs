@@ -33,20 +33,17 @@ const MAX_WEIGHT: f64 = 1_000_000.0;
 const MAX_CHECK_PATH_BYTES: usize = 1_000;
 
 fn describe(
-    service_health: &ServiceHealth,
+    service: &Service,
     provider: &Instance,
+    disabling_rule: Option<&str>,
     caller: &Caller,
     rates: &CallRates,
     now: Timestamp,
 ) -> ServiceInstance {
     ServiceInstance {
-        process: describe_process(provider, Side::Provider, service_health.disabling_rule(provider), now),
-        namespace: service_health.service.id.namespace.to_string(),
-        parameters: parameters(
-            &service_health.service,
-            provider,
-            sees_service_secrets(caller, &service_health.service),
-        ),
+        process: describe_process(provider, Side::Provider, disabling_rule, now),
+        namespace: service.id.namespace.to_string(),
+        parameters: parameters(service, provider, sees_service_secrets(caller, service)),
         calls: rates.of(&provider.address.to_string()),
     }
 }
@@ -181,7 +178,8 @@ impl Operations {
             });
             let now = wall_time();
             let selected = operations.pages(&request).describing(&providers, |provider| {
-                describe(&service_health, provider, &caller, &rates, now)
+                let rule = service_health.disabling_rule(provider);
+                describe(&service_health.service, provider, rule, &caller, &rates, now)
             })?;
             Ok(ServiceInstanceList {
                 page: selected.page,
@@ -253,6 +251,7 @@ impl Operations {
     }
 
     /// Switches an instance off or on, or sets its weight, metadata or health check.
+    #[expect(clippy::disallowed_methods, reason = "reads the setting that the caller has written")]
     pub async fn change_instance(
         self: &Arc<Self>,
         caller: &Caller,
@@ -285,15 +284,22 @@ impl Operations {
             .change_setting(caller, &owner, &provider.key(), &change)
             .await?;
 
-        let service_health = self.find_service_health(caller, wanted).await?;
         let rates = CallRates::read(self, GroupBy::Host).await;
-        Ok(describe(
-            &service_health,
-            provider_at(&service_health.service, &address)?,
-            caller,
-            &rates,
-            wall_time(),
-        ))
+        let snapshot = self.catalog.view(caller).await?;
+        if let Ok(current) = find_service(&snapshot, caller, wanted) {
+            let health = self.service_health(&snapshot, current).await?;
+            if let Ok(changed) = provider_at(&health.service, &address) {
+                let rule = health.disabling_rule(changed);
+                return Ok(describe(&health.service, changed, rule, caller, &rates, wall_time()));
+            }
+        }
+        // The instance has deregistered in the meantime. The change applies when it returns, so this is not an error.
+        let stored = snapshot.state().setting(owner.directory(), &provider.key());
+        let changed = Instance {
+            setting: stored.and_then(|stored| stored.setting).map(Arc::new),
+            ..provider.clone()
+        };
+        Ok(describe(&service, &changed, None, caller, &rates, wall_time()))
     }
 
     async fn find_service_health(
