@@ -57,6 +57,8 @@ struct Connection {
     pushes: mpsc::Receiver<Value>,
     /// Set when the server has asked the client to move.
     is_reset: Arc<AtomicBool>,
+    /// Whether the client has subscribed to its service on this connection.
+    is_subscribed: bool,
     _tasks: JoinSet<Option<()>>,
 }
 
@@ -259,7 +261,12 @@ impl Registrar for NacosGrpcClient {
 
 impl Subscriber for NacosGrpcClient {
     async fn next_list(&mut self, service: Service) -> Reply<ListView> {
-        match self.next_event().await? {
+        // A poll may have been repeated on a new connection. The Java client subscribes again on each one.
+        let event = match &self.connection {
+            Some(connection) if connection.is_subscribed => self.next_event().await?,
+            _ => Event::Disconnected,
+        };
+        match event {
             // With `namingAsyncQuerySubscribeService`, and in other SDKs, a subscriber also polls.
             Event::Keepalive if one_in(3) => {
                 let mut response = self.call("ServiceQueryRequest", service_key(service)).await?;
@@ -272,6 +279,9 @@ impl Subscriber for NacosGrpcClient {
                 request["subscribe"] = true.into();
                 let mut response = self.call("SubscribeServiceRequest", request).await?;
                 self.services.update(response["serviceInfo"].take());
+                if let Some(connection) = &mut self.connection {
+                    connection.is_subscribed = true;
+                }
             }
         }
         Ok(self.services.view(self.contact()))
@@ -333,6 +343,7 @@ impl Connection {
             requests,
             pushes,
             is_reset,
+            is_subscribed: false,
             _tasks: tasks,
         })
     }
