@@ -24,6 +24,8 @@ use crate::timeline::{incident, note};
 
 /// The time between `SIGTERM` and `SIGKILL`.
 const GRACE_PERIOD: Duration = Duration::from_secs(10);
+/// How long a starting member waits for a leader before it serves clients without quorum.
+const LEADER_WAIT: Duration = Duration::from_secs(3);
 
 pub(crate) struct Member {
     pub(crate) host: Rc<Host>,
@@ -103,9 +105,6 @@ impl Member {
             if clock_offset > 0 {
                 history.started_with_clock_ahead.get_or_insert(start.at);
             }
-            if clock_offset < 0 && !has_peers {
-                history.starts_in_the_past.push(start);
-            }
             history.member_starts.push(start);
         });
         let mut flags = self.settings.clone();
@@ -117,7 +116,15 @@ impl Member {
         .expect("valid settings")
         .config;
         let (is_ready, shutdown) = (Rc::new(Cell::new(false)), Rc::new(Notify::new()));
-        let process = Process::start(&self.host, serve(config, is_ready.clone(), shutdown.clone()));
+        let ready_flag = is_ready.clone();
+        let on_ready = move || {
+            ready_flag.set(true);
+            let is_alone = !has_peers || now() > start.at + LEADER_WAIT;
+            if clock_offset < 0 && is_alone {
+                with_history(|history| history.starts_in_the_past.push(start));
+            }
+        };
+        let process = Process::start(&self.host, serve(config, on_ready, shutdown.clone()));
         self.server.replace(Some(RunningServer {
             process,
             is_ready,
@@ -181,8 +188,8 @@ pub(crate) fn peer_address(host: Ipv4Addr) -> String {
     Port::Peer.at(loopback_alias(host)).to_string()
 }
 
-async fn serve(config: ServerConfig, is_ready: Rc<Cell<bool>>, shutdown: Rc<Notify>) {
-    if let Err(error) = orana_server::run(config, shutdown.notified(), |_| is_ready.set(true)).await {
+async fn serve(config: ServerConfig, on_ready: impl FnOnce(), shutdown: Rc<Notify>) {
+    if let Err(error) = orana_server::run(config, shutdown.notified(), |_| on_ready()).await {
         let exit = incident(Topic::Cluster, format!("the server exits: {error}"));
         with_history(|history| history.server_exits.push(exit));
     }

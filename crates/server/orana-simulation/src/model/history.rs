@@ -18,7 +18,8 @@ pub(crate) struct History {
     pub(crate) member_starts: Vec<Contact>,
     /// When a member first started while the clock of its host was ahead.
     pub(crate) started_with_clock_ahead: Option<Time>,
-    /// The starts of a single server while the clock of its host was behind. It has no other source of time.
+    /// The starts of a member whose clock was behind and that had no other source of time: it is a single server, or it
+    /// found no leader.
     pub(crate) starts_in_the_past: Vec<Contact>,
     /// When a member got so little CPU time that it was overloaded.
     pub(crate) overloads: Vec<Range<Time>>,
