@@ -308,6 +308,8 @@ fn disabling_an_instance_that_is_deregistering_fails_only_without_effect() {
             };
             let response = thread::scope(|scope| {
                 let disabling = scope.spawn(|| clients.operate(&disable));
+                // The later rounds give the operator a longer head start, so that some requests overlap on any host.
+                thread::sleep(Duration::from_micros(200) * round as u32);
                 nacos_instance(&provider, "DELETE", &service, "1", &[]).map(|()| disabling.join().unwrap())
             })?;
 
