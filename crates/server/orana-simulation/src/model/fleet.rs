@@ -30,7 +30,8 @@ pub(crate) struct Pod {
     /// When it was first registered. A registration after a fault that threatens quorum may be provisional, so that the
     /// gate never sees it. In that case, this is the last one of that disturbance.
     pub(crate) registered: Option<Time>,
-    /// When it deregistered and registered again, as Spring does on a refresh.
+    /// When it deregistered and registered again, as Spring does on a refresh. The second registration may be
+    /// provisional too, so a refresh during such a disturbance lasts until the pod's last registration in it.
     pub(crate) refreshes: Vec<Range<Time>>,
     /// Each version that it has switched to.
     pub(crate) versions: Vec<(Time, Version)>,

@@ -149,12 +149,14 @@ async fn serve_actuator(index: usize, port: TcpListener) {
 
 async fn stay_registered(index: usize, registration: Registration, mut client: impl Registrar) {
     loop {
-        if let Err(failure) = client.register(&registration).await {
-            record_failure(TOPIC, "a pod registers", &failure);
-            back_off().await;
-            continue;
+        match client.register(&registration).await {
+            Ok(contact) => note(TOPIC, format!("a pod registers at {}", contact.member)),
+            Err(failure) => {
+                record_failure(TOPIC, "a pod registers", &failure);
+                back_off().await;
+                continue;
+            }
         }
-        note(TOPIC, "a pod registers".to_owned());
         let disturbed_since = with_history(|history| {
             let mut faults = history.disturbances.in_progress(now()).iter();
             Some(faults.find(|period| period.fault.threatens_quorum())?.start)
@@ -165,20 +167,20 @@ async fn stay_registered(index: usize, registration: Registration, mut client: i
             if pod.registered.is_none_or(may_be_provisional) {
                 pod.registered = Some(now());
             }
-            if let Some(refresh) = pod.refreshes.last_mut() {
-                refresh.end = refresh.end.min(now());
+            if let Some(refresh) = pod.refreshes.last_mut()
+                && (refresh.end == Time::MAX || may_be_provisional(refresh.end))
+            {
+                refresh.end = now();
             }
         });
         loop {
             let _ = timeout(HEARTBEAT_INTERVAL, client.disconnected()).await;
             if one_in(20) {
                 with_fleet(|fleet| fleet.pods[index].refreshes.push(now()..Time::MAX));
-                record_reply(
-                    TOPIC,
-                    "a pod deregisters for a refresh",
-                    &client.deregister(&registration).await,
-                    &[],
-                );
+                match client.deregister(&registration).await {
+                    Ok(contact) => note(TOPIC, format!("a pod deregisters for a refresh at {}", contact.member)),
+                    Err(failure) => record_failure(TOPIC, "a pod deregisters for a refresh", &failure),
+                }
                 break;
             }
             if !matches!(client.heartbeat(&registration).await, Ok(Some(_))) {
