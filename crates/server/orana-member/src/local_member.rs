@@ -141,9 +141,14 @@ impl LocalMember {
         }
     }
 
+    /// Whether a request that is handled now may have been sent while this process was paused.
+    pub(crate) fn has_backlog_from_pause(&self) -> bool {
+        self.cluster.pause_guard.lock().has_backlog(Instant::now())
+    }
+
     /// Submits a command and waits for its outcome.
     pub(crate) async fn propose(&self, command: Command) -> Result<CommandOutcome, MemberError> {
-        if pause_guard::is_guarded(&command) && self.cluster.pause_guard.lock().has_backlog(Instant::now()) {
+        if pause_guard::is_guarded(&command) && self.has_backlog_from_pause() {
             return Err(MemberError::RecentlyPaused);
         }
         let (sender, outcome) = oneshot::channel();

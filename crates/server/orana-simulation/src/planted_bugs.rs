@@ -13,7 +13,7 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 20] = [
+const PLANTED_BUGS: [(Bug, u64); 22] = [
     (Bug::BlindMerge, 710_017),
     (Bug::LingeringConnection, 2_433_425),
     (Bug::MistakenReconnect, 11_657),
@@ -22,6 +22,8 @@ const PLANTED_BUGS: [(Bug, u64); 20] = [
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::IgnoredTimeSetback, 1_798_850_154_792),
+    (Bug::WithheldEmptyRepeat, 1_798_998_749_234),
+    (Bug::AbandonedRegistration, 1_798_998_749_216),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 656),
     (Bug::ErasedDescription, 21),
@@ -86,6 +88,16 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
                 && plan.faults == [Fault::ClockJump]
                 && plan.second_fault == Some(Fault::Crash)
                 && plan.protocols.contains(&Protocol::NacosGrpc)
+        }
+        Bug::WithheldEmptyRepeat => {
+            plan.faults == [Fault::ClockSkew]
+                && plan.second_fault == Some(Fault::Crash)
+                && plan.protocols.contains(&Protocol::NacosGrpc)
+        }
+        Bug::AbandonedRegistration => {
+            plan.sites == [(SiteId::East, 3)]
+                && plan.faults.contains(&Fault::Pause)
+                && plan.protocols.contains(&Protocol::NacosHttp)
         }
         Bug::MistakenReconnect => {
             plan.has_double_reconnects

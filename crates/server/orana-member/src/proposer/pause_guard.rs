@@ -1,8 +1,11 @@
-//! Rejects writes that may have waited in a socket buffer while this process was paused.
+//! Stops writes that may have waited in a socket buffer while this process was paused.
 //!
 //! The kernel keeps accepting requests for a stopped process. Their clients time out, move to another member and write
 //! something newer, which the old request would overwrite. No client protocol says when a request was sent, so the
 //! member rejects such writes for a moment after a pause, while it works through its buffers.
+//!
+//! Registrations are not rejected, because an application may not survive their failure. They are delayed instead, so
+//! that a request whose client has closed the connection is canceled before it is proposed.
 
 use std::time::{Duration, Instant};
 
@@ -12,6 +15,9 @@ use orana_state::{Command, CommandAction};
 const MIN_PAUSE: Duration = Duration::from_secs(3);
 /// How long after a pause a request may still be an old one.
 const BACKLOG_TIME: Duration = Duration::from_secs(2);
+/// How long a registration or deregistration from the backlog waits. If its client has given up, the end of the
+/// connection is already in the socket buffer, and only has to be read.
+pub(crate) const BACKLOG_DELAY: Duration = Duration::from_millis(100);
 
 /// Detects pauses from the gaps between the ticks of a periodic task.
 #[derive(Default)]
@@ -41,7 +47,7 @@ impl PauseGuard {
 }
 
 /// Whether a late copy of the command could overwrite newer data for good. The writes of a session are fenced when it
-/// moves. Registrations stay available, because an application may not survive their failure.
+/// moves.
 pub(crate) fn is_guarded(command: &Command) -> bool {
     command.issuer.is_none()
         && matches!(

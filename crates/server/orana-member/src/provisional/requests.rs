@@ -13,8 +13,10 @@ use super::registry::WriteMode;
 use crate::error::{MemberError, UnknownOutcome};
 use crate::local_member::LocalMember;
 use crate::member_handle::MemberHandle;
+use crate::proposer::pause_guard::BACKLOG_DELAY;
 use crate::replica::{Completion, IgnoreOutcome};
 use crate::runtime::clock::wall_time;
+use crate::simulation::{Bug, has_bug};
 use crate::watches::wakeup::PendingWakeups;
 
 /// How many lease IDs one renewal tries. A registration gets a new lease ID with each new fork and with the merge.
@@ -110,6 +112,9 @@ impl MemberHandle {
     /// As [`MemberHandle::propose`].
     pub async fn propose_for_instance(&self, command: Command) -> Result<CommandOutcome, MemberError> {
         let local = &*self.local;
+        if local.has_backlog_from_pause() && !has_bug(Bug::AbandonedRegistration) {
+            tokio::time::sleep(BACKLOG_DELAY).await;
+        }
         if !local.may_have_overlay() || Subject::of(&command.action).is_none() {
             return local.propose_with_capacity(command).await;
         }

@@ -36,6 +36,8 @@ pub enum Bug {
     ResentTimedOutWrite,
     /// A leader accepts a forwarded write no matter how long the network has delayed it.
     AcceptedDelayedWrite,
+    /// After a pause, a member proposes a registration before it notices that the client has given up.
+    AbandonedRegistration,
     /// Handlers see the services and configs of all accounts.
     UnfilteredView,
     /// A drain reports "safe to stop" without waiting for subscribers.
@@ -44,6 +46,8 @@ pub enum Bug {
     LostPush,
     /// Nacos subscribers do not get their lists again after the time is corrected backward.
     IgnoredTimeSetback,
+    /// After the time is corrected backward, an empty list waits as it does for a new subscriber.
+    WithheldEmptyRepeat,
     /// A site link ignores the removals of the other site.
     StaleSiteCopy,
     /// A Nacos config write is acknowledged although it has failed.

@@ -56,6 +56,10 @@ impl TopicPublisher {
                 // the current list, so that the one it skips is not the next change.
                 Ok(()) = time_setbacks.changed(), if !has_bug(Bug::IgnoredTimeSetback) => {
                     self.topic.reset_subscribers();
+                    // Even an empty list cannot wait, or the client would skip the list with the first provider.
+                    if !has_bug(Bug::WithheldEmptyRepeat) {
+                        self.empty_list_from = Instant::now();
+                    }
                     false
                 }
                 () = self.changes.changed() => true,
