@@ -108,6 +108,9 @@ impl MemberHandle {
     /// Waits for capacity and proposes a command. Without quorum, one that registers or ends a leased instance, or
     /// its lease, is applied provisionally.
     ///
+    /// Right after a pause of the process, it first waits briefly. If the client has closed its connection, the caller
+    /// should drop this future, which keeps the outdated command out of the log.
+    ///
     /// # Errors
     /// As [`MemberHandle::propose`].
     pub async fn propose_for_instance(&self, command: Command) -> Result<CommandOutcome, MemberError> {
