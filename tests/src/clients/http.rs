@@ -11,6 +11,9 @@ pub const JSON: &str = "Content-Type: application/json\r\n";
 /// The header of a form.
 pub const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
+/// Well above the default `write-timeout` of 10 seconds, because a member that is losing quorum responds only then.
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Returns the status and the body of the response. Each of the `headers` ends with CR LF.
 pub fn request(port: u16, method: &str, path: &str, headers: &str, body: &str) -> Result<(u16, String)> {
     let length = body.len();
@@ -44,7 +47,7 @@ fn join_chunks(mut chunks: &str) -> Option<String> {
 /// Sends any text and reads until the server closes the connection.
 pub fn exchange(port: u16, request: &str) -> Result<String> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    stream.set_read_timeout(Some(Duration::from_secs(10)))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     let (sent, mut response) = (stream.write_all(request.as_bytes()), Vec::new());
     let received = stream.read_to_end(&mut response);
     // A server that rejects a request can close the connection before it has read everything.
