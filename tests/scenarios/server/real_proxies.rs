@@ -1,19 +1,24 @@
 //! The server behind real nginx and HAProxy, configured as the manual says.
 
 use std::fs;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::{AdminClient, PASSWORD};
+use orana_tests::clients::http;
 use orana_tests::clients::port_client::TestedPort;
+use orana_tests::clients::protocol_clients::{HOST, ProtocolClients, eureka_instance};
 use orana_tests::host::process::{ChildProcess, LogFile};
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{NodeProgram, TestScenario, run_scenario, tier};
 use orana_tls::{CertificateRequest, create_certificates};
+use serde_json::json;
 
 use super::proxies::{OPEN_TO_ALL, ensure_audited, use_port};
 
@@ -169,6 +174,82 @@ fn haproxy_names_its_clients_on_all_ports() {
             use_port(port, front, &name).with_context(|| format!("{port:?} behind port {front}"))?;
             ensure_audited(&AdminClient::new(ports.http), port, &name, "127.0.0.1")?;
         }
+        Ok(())
+    });
+}
+
+/// Sends a POST request without waiting for its response.
+fn post(port: u16, path: &str, headers: &str, body: &str) -> Result<TcpStream> {
+    let mut stream = TcpStream::connect((HOST, port))?;
+    stream.set_read_timeout(Some(TIMEOUT))?;
+    let length = body.len();
+    let request = format!("POST {path} HTTP/1.1\r\nHost: localhost\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
+    stream.write_all(request.as_bytes())?;
+    Ok(stream)
+}
+
+#[tier(interop)]
+fn a_paused_member_behind_haproxy_drops_the_registrations_of_clients_that_gave_up() {
+    run_scenario("proxies-pause", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[OPEN_TO_ALL, ("trusted-proxies", PROXY)])?;
+        let member = cluster.members.roles()?.0[0];
+        let ports = cluster.ports[member];
+        let nacos = scenario.reserve_port()?;
+        let eureka = scenario.reserve_port()?;
+        let config = format!(
+            "defaults
+                mode tcp
+                timeout connect 20s
+                timeout client 1m
+                timeout server 1m
+                default-server source {PROXY} send-proxy-v2
+            listen nacos
+                bind {HOST}:{nacos}
+                server orana {HOST}:{}
+            listen eureka
+                bind {HOST}:{eureka}
+                server orana {HOST}:{}\n",
+            ports.nacos, ports.eureka
+        );
+        let _haproxy = start_proxy(scenario, "haproxy", &["-db", "-n", "200", "-f"], &config, eureka)?;
+        let register_in_nacos = |port: u16| {
+            let form = format!("serviceName=shop&ip={HOST}&port={port}");
+            post(nacos, "/nacos/v1/ns/instance", http::FORM, &form)
+        };
+        let register_in_eureka = |port: u16| {
+            let body = json!({"instance": eureka_instance("shop", port)});
+            post(eureka, "/eureka/apps/SHOP", http::JSON, &body.to_string())
+        };
+
+        cluster.members.pause(member)?;
+        let mut abandoned = Vec::new();
+        for port in 10..30 {
+            abandoned.push(register_in_nacos(port)?);
+            abandoned.push(register_in_eureka(100 + port)?);
+        }
+        let waiting = [register_in_nacos(1)?, register_in_eureka(2)?];
+        // A Nacos client gives up after 3 seconds.
+        thread::sleep(Duration::from_secs(3));
+        drop(abandoned);
+        thread::sleep(Duration::from_secs(1));
+        cluster.members.resume(member)?;
+
+        for mut stream in waiting {
+            let mut response = [0; "HTTP/1.1 200".len()];
+            stream.read_exact(&mut response)?;
+            let response = String::from_utf8_lossy(&response);
+            ensure!(response.starts_with("HTTP/1.1 20"), "a waiting client got {response}");
+        }
+        // The writes of a member keep their order, so nothing older is in flight after this one.
+        ProtocolClients::new(ports)?.register_in_eureka(&eureka_instance("shop", 3))?;
+        let listed = eventually(TIMEOUT, || {
+            let hosts = ports.nacos_list("shop")?;
+            let mut listed: Vec<u64> = hosts.iter().filter_map(|host| host["port"].as_u64()).collect();
+            listed.sort_unstable();
+            ensure!(listed.contains(&3), "the last registration is missing: {listed:?}");
+            Ok(listed)
+        })?;
+        ensure!(listed == [1, 2, 3], "expected only the waiting clients: {listed:?}");
         Ok(())
     });
 }
