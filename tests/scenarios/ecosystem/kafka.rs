@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::scenario::eventually;
-use orana_tests::servers::kafka::{BrokerSetup, KafkaBroker, KafkaClient, KafkaCluster};
+use orana_tests::servers::kafka::{BrokerSetup, KafkaBroker, KafkaClient};
 use orana_tests::{TreeClient, run_scenario, tier};
 
 use super::MAX_WAIT;
@@ -26,16 +26,16 @@ fn no_record_is_lost_when_the_controller_and_then_the_registry_are_killed() {
         let mut first = KafkaBroker::start(scenario, &setup(1))?;
         let second = KafkaBroker::start(scenario, &setup(2))?;
         let mut client = KafkaClient::start(scenario, &[first.address(), second.address()].join(","))?;
-        wait_for_cluster(&mut client, 1, &[1, 2])?;
+        client.wait_for_cluster(1, &[1, 2])?;
         client.create_topic("orders", 3, 2)?;
         client.start_producing("orders")?;
         client.wait_for_more_records(20)?;
 
         first.peer().process().kill()?;
-        wait_for_cluster(&mut client, 2, &[2])?;
+        client.wait_for_cluster(2, &[2])?;
         client.wait_for_more_records(20)?;
         first.restart(scenario)?;
-        wait_for_cluster(&mut client, 2, &[1, 2])?;
+        client.wait_for_cluster(2, &[1, 2])?;
         client.wait_for_replicas("orders", 2)?;
 
         let sessions = owning_sessions(&tree)?;
@@ -58,18 +58,6 @@ fn no_record_is_lost_when_the_controller_and_then_the_registry_are_killed() {
         eprintln!("    {produced:?}, {consumed:?}");
         server.ensure_background_instances_undisturbed()
     });
-}
-
-fn wait_for_cluster(client: &mut KafkaClient, controller: u32, brokers: &[u32]) -> Result<()> {
-    let expected = KafkaCluster {
-        controller,
-        brokers: brokers.to_vec(),
-    };
-    eventually(MAX_WAIT, || {
-        let cluster = client.cluster()?;
-        ensure!(cluster == expected, "{cluster:?}, not {expected:?}");
-        Ok(())
-    })
 }
 
 /// The sessions of the controller and of both brokers.

@@ -47,15 +47,6 @@ pub struct KafkaClient {
     peer: InteropProcess,
 }
 
-/// The cluster as a broker describes it.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct KafkaCluster {
-    /// The id of the controller.
-    pub controller: u32,
-    /// The ids of the live brokers, sorted.
-    pub brokers: Vec<u32>,
-}
-
 /// What became of the records that the producer has sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducedRecords {
@@ -155,13 +146,18 @@ impl KafkaClient {
         Ok(self.ask("TOPICS")?.split_whitespace().map(str::to_owned).collect())
     }
 
-    /// The controller and the brokers. Fails while there is no controller.
-    pub fn cluster(&mut self) -> Result<KafkaCluster> {
-        let ids = self.ask_numbers("CLUSTER")?;
-        let (controller, brokers) = ids.split_first().context("no controller")?;
-        Ok(KafkaCluster {
-            controller: *controller,
-            brokers: brokers.to_vec(),
+    /// Waits until the cluster has this controller and exactly these live brokers, given as sorted ids. A broker
+    /// serves before the controller has learned of it, and only then can it be assigned replicas.
+    pub fn wait_for_cluster(&mut self, controller: u32, brokers: &[u32]) -> Result<()> {
+        eventually(STEP_TIMEOUT, || {
+            let ids = self.ask_numbers("CLUSTER")?;
+            let (current_controller, live_brokers) = ids.split_first().context("no controller")?;
+            ensure!(
+                *current_controller == controller && live_brokers == brokers,
+                "controller {current_controller} has the brokers {live_brokers:?}; \
+                 expected controller {controller} with {brokers:?}"
+            );
+            Ok(())
         })
     }
 

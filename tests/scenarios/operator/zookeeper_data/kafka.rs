@@ -39,6 +39,7 @@ fn kafka_loses_no_record_and_keeps_its_controller_during_the_move_in_and_back() 
         let mut orana = scenario.start_server(orana.data(&data).port(port))?;
         // Replicas get in sync only if the controller and both brokers agree on their epochs.
         let _second = KafkaBroker::start(scenario, &setup(2))?;
+        client.wait_for_cluster(1, &[1, 2])?;
         client.create_topic("after-the-move", 2, 2)?;
         client.wait_for_more_records(20)?;
         ensure_same_tree(&list_epochs(port)?, &epochs)?;
@@ -55,6 +56,7 @@ fn kafka_loses_no_record_and_keeps_its_controller_during_the_move_in_and_back() 
             ensure!(is_new, "the second broker has no new session");
             Ok(())
         })?;
+        client.wait_for_cluster(1, &[1, 2])?;
         client.create_topic("after-the-return", 2, 2)?;
         client.wait_for_more_records(20)?;
         ensure_same_tree(&list_epochs(port)?, &epochs)?;
