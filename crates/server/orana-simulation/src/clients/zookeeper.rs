@@ -1,6 +1,7 @@
 //! A ZooKeeper client as Dubbo and Spring Cloud use it through Curator. It resumes its session at the next server, opens
 //! a new one after an expiry, and reads again only when a watch fires or it has reconnected.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
 
 use orana_zookeeper::{
@@ -40,7 +41,8 @@ pub(crate) struct CuratorClient {
     node_owner: Option<i64>,
     /// Completes when the cache has to be read again. `None` if it has to be now.
     watch: Option<Pin<Box<dyn Future<Output = ()>>>>,
-    addresses: Vec<String>,
+    /// The addresses of the last list, by znode name.
+    addresses: BTreeMap<String, String>,
     config: ConfigView,
 }
 
@@ -64,7 +66,7 @@ impl CuratorClient {
             suspended: None,
             node_owner: None,
             watch: None,
-            addresses: Vec::new(),
+            addresses: BTreeMap::new(),
             config: ConfigView::default(),
         }
     }
@@ -299,14 +301,19 @@ impl Subscriber for CuratorClient {
                 self.announce_consumer(group).await?;
             }
             let (names, watch) = watch_directory(&connection, &directory(service)).await?;
-            let mut addresses = Vec::new();
+            let mut addresses = BTreeMap::new();
             for name in names {
-                addresses.extend(read_address(&connection, service, &name).await?);
+                // A znode can be deleted between the two reads. The guarantees apply to the list that the server sent,
+                // which included it, and the deletion has already triggered the watch for the next list.
+                let address = read_address(&connection, service, &name).await?;
+                if let Some(address) = address.or_else(|| self.addresses.get(&name).cloned()) {
+                    addresses.insert(name, address);
+                }
             }
             self.addresses = addresses;
             self.watch = Some(Box::pin(watch.changed()));
         }
-        Ok(list_view(self.contact(), self.addresses.clone()))
+        Ok(list_view(self.contact(), self.addresses.values().cloned()))
     }
 }
 
