@@ -57,8 +57,6 @@ fn clients_of_all_versions_see_each_other() {
         let nodes = tree.children("/services/shop")?;
         ensure!(nodes.len() == 3, "ZooKeeper clients see {nodes:?}");
 
-        read_compressed_list(server.admin().port(), &mut java1)?;
-
         // The instances outlast the server.
         server.kill()?;
         server.restart()?;
@@ -82,21 +80,6 @@ fn clients_of_all_versions_see_each_other() {
         python.deregister("shop", by_python)?;
         java3.wait_for_ports("shop", &[by_java3])
     });
-}
-
-/// The Java client for HTTP offers gzip, and a longer list is compressed for it.
-fn read_compressed_list(http_port: u16, java1: &mut NacosSdk) -> Result<()> {
-    let ports = [1, 2, 3, 4, 5, 6, 7, 8];
-    for port in ports {
-        let path = format!("/nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port={port}");
-        ensure!(http::request(http_port, "POST", &path, "", "")?.0 == 200);
-    }
-    let head = "HEAD /nacos/v1/ns/instance/list?serviceName=cart HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n";
-    let response = http::exchange(http_port, head)?;
-    ensure!(response.contains("content-encoding: gzip"), "{response}");
-    let selected = java1.selected_ports("cart")?;
-    ensure!(selected.len() == ports.len(), "the client has read {selected:?}");
-    Ok(())
 }
 
 #[tier(interop)]

@@ -3,6 +3,7 @@
 use std::{net::TcpListener, thread, time::Duration};
 
 use anyhow::{Context, Result, ensure};
+use orana_tests::clients::http;
 use orana_tests::servers::nacos_server::{NacosProduct, NacosServer};
 use orana_tests::{run_scenario, scenario::eventually, tier};
 use serde_json::Value;
@@ -234,6 +235,35 @@ fn newer_versions_have_envelopes_and_wrong_requests_clear_errors() {
             client.done("POST", INSTANCE, &fields)?;
             ensure!(client.list(odd)? == [1], "{odd}");
         }
+        Ok(())
+    });
+}
+
+/// nacos-sdk-cpp sends this header with every naming request, and never decodes a response.
+#[tier(basic)]
+fn a_long_list_is_plain_json_although_the_client_offers_gzip() {
+    run_scenario("nacos-plain-list", 0, |scenario| {
+        let client = Client(NacosServer::start_product(scenario, NacosProduct::Orana)?);
+        for port in 1..=50 {
+            let instance = [
+                ("serviceName", "shop"),
+                ("ip", "127.0.0.1"),
+                ("port", &port.to_string()),
+            ];
+            client.done("POST", INSTANCE, &instance)?;
+        }
+
+        let path = format!("{INSTANCE}/list?serviceName=shop");
+        let (_, body) = http::request(
+            client.0.port(),
+            "GET",
+            &path,
+            "Accept-Encoding: gzip,deflate,sdch\r\n",
+            "",
+        )?;
+
+        let list: Value = serde_json::from_str(&body).context("the list is not plain JSON")?;
+        ensure!(list["hosts"].as_array().map(Vec::len) == Some(50), "{list}");
         Ok(())
     });
 }

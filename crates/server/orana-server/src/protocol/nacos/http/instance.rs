@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use axum::http::header;
-use axum::response::Response;
 use orana_catalog::{ClientLabel, DEFAULT_CLUSTER, ListRead, NACOS_WEIGHT_UNIT, Requester, ServiceId, SettingChange};
 use orana_state::Address;
 use orana_wire::nacos::Instance;
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use super::response::{HandlerResult, NamingRequest, Reply, compressed, plain};
-use crate::protocol::gzip;
+use super::response::{HandlerResult, NamingRequest, Reply};
 use crate::protocol::nacos::naming::{
     HeartbeatSchedule, InstanceFilter, NameStyle, NamedInstance, NamingError, instance_id, service_id,
 };
@@ -97,23 +95,7 @@ pub(super) async fn beat(request: NamingRequest) -> HandlerResult {
     ))
 }
 
-/// The object `ServiceInfo`, compressed if the client accepts that. The Java client does, and a list shrinks
-/// to about a twentieth.
-pub(super) fn list_v1(request: &NamingRequest) -> Response {
-    /// A shorter list needs one packet anyway.
-    const PACKET_BYTES: usize = 1400;
-    let response = || {
-        let (service, filter, style) = list_query(request)?;
-        let list = request.naming().query(&request.caller, &service, &filter, style)?;
-        if list.len() > PACKET_BYTES && gzip::is_accepted(&request.parameters.headers) {
-            return Ok(compressed(list.gzip_between(&[], &[]).into()));
-        }
-        Ok(plain(Ok(Reply::Encoded(list.to_bytes()))))
-    };
-    response().unwrap_or_else(|error| plain(Err(error)))
-}
-
-/// The object `ServiceInfo`.
+/// The object `ServiceInfo`. As in Nacos, it is never compressed: the C++ client offers gzip but cannot decode it.
 pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let (service, filter, style) = list_query(&request)?;
     let list = request.naming().query(&request.caller, &service, &filter, style)?;

@@ -82,10 +82,7 @@ fn naming_v1() -> Router<Arc<NacosAdapter>> {
     let metadata = put(v1!(instance::add_metadata)).delete(v1!(instance::remove_metadata));
     Router::new()
         .route("/nacos/v1/ns/instance", instance)
-        .route(
-            "/nacos/v1/ns/instance/list",
-            get(async |request| instance::list_v1(&request)),
-        )
+        .route("/nacos/v1/ns/instance/list", get(v1!(instance::list)))
         .route("/nacos/v1/ns/instance/beat", put(v1!(instance::beat)))
         .route("/nacos/v1/ns/instance/statuses", get(v1!(instance::statuses)))
         .route("/nacos/v1/ns/instance/metadata/batch", metadata)

@@ -144,14 +144,6 @@ pub(super) fn enveloped(answered: HandlerResult) -> Response {
     }
 }
 
-/// JSON in the format gzip.
-pub(super) fn compressed(json: bytes::Bytes) -> Response {
-    let mut response = encoded(json);
-    let encoding = const { header::HeaderValue::from_static("gzip") };
-    response.headers_mut().insert(header::CONTENT_ENCODING, encoding);
-    response
-}
-
 fn encoded(json: bytes::Bytes) -> Response {
     (
         [(
