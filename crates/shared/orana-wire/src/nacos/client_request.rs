@@ -221,6 +221,31 @@ impl ClientRequest {
         let body: RequestBody = read_body(payload).map_err(ClientRequestError::Invalid)?;
         convert(body)
     }
+
+    /// The class of the response to this request. A refusal must have it too: on an `ErrorResponse`, the Java client
+    /// throws in `RpcClient.request`, before the code that logs in again.
+    pub fn response_kind(&self) -> &'static str {
+        match self {
+            ClientRequest::ServerCheck => "ServerCheckResponse",
+            ClientRequest::HealthCheck => "HealthCheckResponse",
+            ClientRequest::QueryConfig { .. } => "ConfigQueryResponse",
+            ClientRequest::PublishConfig(_) => "ConfigPublishResponse",
+            ClientRequest::RemoveConfig { .. } => "ConfigRemoveResponse",
+            ClientRequest::ListenToConfigs { .. } => "ConfigChangeBatchListenResponse",
+            ClientRequest::ChangeInstances {
+                operation: RegisterOp::BatchRegisterInstance,
+                ..
+            } => "BatchInstanceResponse",
+            ClientRequest::ChangeInstances { .. } => "InstanceResponse",
+            ClientRequest::QueryService { .. } => "QueryServiceResponse",
+            ClientRequest::SubscribeService { .. } => "SubscribeServiceResponse",
+            ClientRequest::ListServices { .. } => "ServiceListResponse",
+            ClientRequest::FuzzyWatch(request) => match request.pattern.target {
+                FuzzyTarget::Services => "NamingFuzzyWatchResponse",
+                FuzzyTarget::Configs => "ConfigFuzzyWatchResponse",
+            },
+        }
+    }
 }
 
 type Convert = fn(RequestBody) -> Result<ClientRequest, ClientRequestError>;

@@ -35,6 +35,8 @@ const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which a shed client is disconnected if it has ignored the request to move.
 const SHED_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time after which a client with a lost request is asked to reconnect. This paces a client whose password stays wrong.
+const LOST_REQUEST_DELAY: Duration = Duration::from_secs(15);
 /// A client has repeated its subscriptions within this time after it reconnected, even under overload.
 const RESUBSCRIPTION_TIME: Duration = Duration::from_secs(60);
 /// A client's second reconnect completes within this time, even if it first tries two members that do not respond.
@@ -75,6 +77,8 @@ pub(super) struct ClientConnection {
     /// When the client was asked to move to another member.
     asked_to_move: Mutex<Option<Instant>>,
     shed_at: Mutex<Option<Instant>>,
+    /// The time of the first [`ClientConnection::note_lost_request`].
+    lost_request_at: Mutex<Option<Instant>>,
     /// Set if the client was not told of a config that differs, because this member could not confirm its own version.
     pub(super) has_withheld_changes: AtomicBool,
     /// Set if the client has ended its stream, as it does when it shuts down.
@@ -124,6 +128,7 @@ impl ClientConnection {
             connected_at: Instant::now(),
             asked_to_move: Mutex::default(),
             shed_at: Mutex::default(),
+            lost_request_at: Mutex::default(),
             has_withheld_changes: AtomicBool::new(false),
             has_closed_stream: AtomicBool::new(false),
             peer,
@@ -184,10 +189,16 @@ impl ClientConnection {
         ClientFingerprint::new(&self.address, application)
     }
 
-    /// Whether the client repeats a request that was shed. The other SDKs register and subscribe only once after a
+    /// Whether the client repeats a request that was shed or refused. The other SDKs register and subscribe only once after a
     /// reconnect, and would lose that registration or subscription for good.
-    pub(super) fn retries_shed_requests(&self) -> bool {
+    pub(super) fn retries_failed_requests(&self) -> bool {
         self.setup.client_version.starts_with("Nacos-Java-Client")
+    }
+
+    /// A registration or subscription was refused for a reason that can pass, such as an invalid token. The client sends
+    /// it again only on a new connection, so [`ClientConnection::supervise`] asks it to reconnect.
+    pub(super) fn note_lost_request(&self) {
+        self.lost_request_at.lock().get_or_insert_with(Instant::now);
     }
 
     pub(super) fn note_reconnect(&self) {
@@ -241,6 +252,13 @@ impl ClientConnection {
             }
             silence
         };
+        let lost_at = self
+            .lost_request_at
+            .lock()
+            .take_if(|at| now >= *at + LOST_REQUEST_DELAY);
+        if lost_at.is_some() {
+            self.shed(now);
+        }
         let is_overdue = self.shed_at.lock().is_some_and(|at| now >= at + SHED_TIMEOUT);
         // The lease of an unresponsive client expires a moment later, unless self-preservation keeps it.
         if is_overdue || silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {

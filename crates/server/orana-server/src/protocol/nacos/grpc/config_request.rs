@@ -19,8 +19,6 @@ use crate::protocol::nacos::config::{self, ConfigError, Publisher, config_id_of_
 /// after 3,000.
 const MAX_LISTENED: usize = 20_000;
 
-const QUERIED: &str = "ConfigQueryResponse";
-const LISTENED: &str = "ConfigChangeBatchListenResponse";
 const NOT_FOUND: i64 = 300;
 
 /// Describes a client among the listeners of a configuration.
@@ -61,14 +59,8 @@ pub(super) async fn respond(
 ) -> Result<Payload, Box<ClientRequest>> {
     Ok(match request {
         ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag).await,
-        ClientRequest::PublishConfig(publication) => {
-            let published = publish(context, *publication).await;
-            done("ConfigPublishResponse", published)
-        }
-        ClientRequest::RemoveConfig { key, tag } => {
-            let removed = remove(context, &key, tag).await;
-            done("ConfigRemoveResponse", removed)
-        }
+        ClientRequest::PublishConfig(publication) => done(context, publish(context, *publication).await),
+        ClientRequest::RemoveConfig { key, tag } => done(context, remove(context, &key, tag).await),
         ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts).await,
         ClientRequest::ListenToConfigs { contexts, .. } => {
             let mut configs = context.connection.configs.lock();
@@ -77,13 +69,14 @@ pub(super) async fn respond(
                     configs.remove(&id);
                 }
             }
-            encode_success(LISTENED, ChangedConfigs { changed_configs: &[] })
+            encode_success(context.response_kind, ChangedConfigs { changed_configs: &[] })
         }
         other => return Err(Box::new(other)),
     })
 }
 
-fn done(kind: &str, result: Result<(), ConfigError>) -> Payload {
+fn done(context: &RequestContext<'_>, result: Result<(), ConfigError>) -> Payload {
+    let kind = context.response_kind;
     match result {
         Ok(()) => encode_success(kind, NoFields {}),
         Err(_) if has_bug(Bug::UnwrittenConfig) => encode_success(kind, NoFields {}),
@@ -98,7 +91,7 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
 async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
     let is_current = match context.adapter.catalog.prepare_config_read().await {
         Ok(is_current) => is_current,
-        Err(error) => return failure(QUERIED, &error.into()),
+        Err(error) => return failure(context.response_kind, &error.into()),
     };
     let mut response = read_release(context, key, tag);
     // For Orana's SDK. Nacos clients ignore the headers of a response.
@@ -112,7 +105,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
     let read = |id| Ok(context.adapter.catalog.read_config(&context.caller, &id)?);
     let config = match config_id_of_key(key).and_then(read) {
         Ok(config) => config,
-        Err(error) => return failure(QUERIED, &error),
+        Err(error) => return failure(context.response_kind, &error),
     };
     let release = find_release(&config, &context.client, tag.trim());
     let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.content));
@@ -121,7 +114,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
     }
     let content = release.and_then(|release| release.stored.version.content.as_utf8());
     let Some((release, content)) = release.zip(content) else {
-        return encode_failure(QUERIED, FAILURE, NOT_FOUND, "config data not exist");
+        return encode_failure(context.response_kind, FAILURE, NOT_FOUND, "config data not exist");
     };
     let version = &release.stored.version;
     let response = QueriedConfig {
@@ -139,7 +132,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
             _ => None,
         },
     };
-    encode_success(QUERIED, response)
+    encode_success(context.response_kind, response)
 }
 
 async fn publish(context: &RequestContext<'_>, publication: ConfigPublication) -> Result<(), ConfigError> {
@@ -184,17 +177,17 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
     }
     changed.retain(differs);
     let changed_configs = &Vec::from_iter(changed.into_iter().map(|(_, key)| key));
-    encode_success(LISTENED, ChangedConfigs { changed_configs })
+    encode_success(context.response_kind, ChangedConfigs { changed_configs })
 }
 
 /// Records the checksum that the client has. The error is the response to the whole request.
 fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> Result<ConfigId, Box<Payload>> {
-    let id = config_id_of_key(key).map_err(|error| failure(LISTENED, &error))?;
+    let id = config_id_of_key(key).map_err(|error| failure(context.response_kind, &error))?;
     let mut configs = context.connection.configs.lock();
     if !configs.contains_key(&id) {
         if configs.len() >= MAX_LISTENED {
             let message = format!("one connection can listen to {MAX_LISTENED} configurations");
-            return Err(encode_failure(LISTENED, FAILURE, OVER_LIMIT, &message).into());
+            return Err(encode_failure(context.response_kind, FAILURE, OVER_LIMIT, &message).into());
         }
         let connection = Arc::downgrade(context.connection);
         let source = Arc::new(ListeningConnection {
@@ -209,7 +202,10 @@ fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> R
         };
         let catalog = &context.adapter.catalog;
         let listening = catalog.listen(&context.caller, &context.connection.share, &id, source, on_change);
-        configs.insert(id.clone(), listening.map_err(|error| failure(LISTENED, &error.into()))?);
+        configs.insert(
+            id.clone(),
+            listening.map_err(|error| failure(context.response_kind, &error.into()))?,
+        );
     }
     if let Some(subscription) = configs.get_mut(&id) {
         subscription.note_md5(md5);

@@ -152,10 +152,7 @@ impl Hash for FuzzyWatch {
 /// Starts, repeats or ends a watch.
 pub(super) async fn respond(context: &RequestContext<'_>, request: FuzzyWatchRequest) -> Payload {
     let FuzzyWatchRequest { pattern, .. } = &request;
-    let kind = match pattern.target {
-        FuzzyTarget::Services => "NamingFuzzyWatchResponse",
-        FuzzyTarget::Configs => "ConfigFuzzyWatchResponse",
-    };
+    let kind = context.response_kind;
     let Some([namespace, ..]) = pattern.parts() else {
         return encode_failure(
             kind,

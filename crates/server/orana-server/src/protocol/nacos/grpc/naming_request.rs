@@ -63,65 +63,49 @@ impl From<LeaseError> for RequestFailure {
 
 /// Answers a request. Those for other services were answered before.
 pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest) -> Response {
-    let (kind, result) = match request {
+    let kind = context.response_kind;
+    let result = match request {
         ClientRequest::ChangeInstances {
             service,
             operation,
             instances,
             is_persistent,
         } => {
-            let kind = match operation {
-                RegisterOp::BatchRegisterInstance => "BatchInstanceResponse",
-                _ => "InstanceResponse",
-            };
             let changed = change_instances(context, &service, operation, &instances, is_persistent).await;
-            (
-                kind,
-                changed.map(|()| encode_success(kind, ChangedInstances { operation }).into()),
-            )
+            changed.map(|()| encode_success(kind, ChangedInstances { operation }).into())
         }
         ClientRequest::QueryService {
             service,
             clusters,
             healthy_only,
-        } => {
-            let filter = InstanceFilter { clusters, healthy_only };
-            let kind = "QueryServiceResponse";
-            (kind, query(context, &service, &filter, kind))
-        }
+        } => query(context, &service, &InstanceFilter { clusters, healthy_only }),
         ClientRequest::SubscribeService {
             service,
             clusters,
             subscribe,
-        } => {
-            let kind = "SubscribeServiceResponse";
-            (kind, change_subscription(context, &service, clusters, subscribe, kind))
-        }
-        ClientRequest::ListServices { service, page, size } => {
-            let number = |number| u64::try_from(number).unwrap_or_default();
-            let naming = &context.adapter.naming;
-            let page = naming.services(
-                &context.caller,
-                &service.namespace,
-                &service.group_name,
-                number(page),
-                number(size),
-            );
-            let fields = page.await.map(|page| ListedServices {
-                count: page.count,
-                service_names: page.names,
-            });
-            let kind = "ServiceListResponse";
-            (
-                kind,
-                fields
-                    .map(|fields| encode_success(kind, fields).into())
-                    .map_err(RequestFailure::from),
-            )
-        }
-        _ => ("ErrorResponse", Ok(encode_success("ErrorResponse", NoFields {}).into())),
+        } => change_subscription(context, &service, clusters, subscribe),
+        ClientRequest::ListServices { service, page, size } => list_services(context, &service, page, size).await,
+        _ => Ok(encode_success(kind, NoFields {}).into()),
     };
     result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message).into())
+}
+
+async fn list_services(
+    context: &RequestContext<'_>,
+    key: &NacosServiceKey,
+    page: i64,
+    size: i64,
+) -> Result<Response, RequestFailure> {
+    let [page, size] = [page, size].map(|number| u64::try_from(number).unwrap_or_default());
+    let naming = &context.adapter.naming;
+    let page = naming
+        .services(&context.caller, &key.namespace, &key.group_name, page, size)
+        .await?;
+    let fields = ListedServices {
+        count: page.count,
+        service_names: page.names,
+    };
+    Ok(encode_success(context.response_kind, fields).into())
 }
 
 /// The service, if the client's scopes include it.
@@ -231,7 +215,6 @@ fn query(
     context: &RequestContext<'_>,
     service: &NacosServiceKey,
     filter: &InstanceFilter,
-    kind: &str,
 ) -> Result<Response, RequestFailure> {
     let id = TopicId {
         service: permitted_service(context, service)?,
@@ -247,7 +230,7 @@ fn query(
     if has_left_cursor {
         replace_subscription(context, services, &id, true)?;
     }
-    let message = ListMessage::response(kind, &id.service, list).map_err(|error| RequestFailure {
+    let message = ListMessage::response(context.response_kind, &id.service, list).map_err(|error| RequestFailure {
         code: FAILURE,
         message: error.to_string(),
     })?;
@@ -259,7 +242,6 @@ fn change_subscription(
     service: &NacosServiceKey,
     clusters: String,
     subscribe: bool,
-    kind: &str,
 ) -> Result<Response, RequestFailure> {
     let id = TopicId {
         service: permitted_service(context, service)?,
@@ -267,7 +249,7 @@ fn change_subscription(
     };
     replace_subscription(context, context.connection.services.lock(), &id, subscribe)?;
     // After subscribing, so that no change is missed.
-    query(context, service, &id.filter(), kind)
+    query(context, service, &id.filter())
 }
 
 /// Ends the client's subscription to a topic, if it has one. With `subscribe`, it gets a new one with its own push.

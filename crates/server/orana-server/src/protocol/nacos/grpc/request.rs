@@ -40,6 +40,8 @@ pub(super) struct RequestContext<'r> {
     pub(super) caller: Caller,
     /// For releases of configurations.
     pub(super) client: ConfigClient,
+    /// The class of the response.
+    pub(super) response_kind: &'static str,
 }
 
 /// The first answer of the server.
@@ -90,10 +92,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     };
     let caller = match admit(adapter, &connection, payload, &request).await {
         Ok(caller) => caller,
-        Err(denial @ (AccessDenied::Unavailable(_) | AccessDenied::TooManyAttempts)) => {
-            return error(FAILURE, &denial.to_string());
-        }
-        Err(denial) => return error(NO_RIGHT, &denial.to_string()),
+        Err(denial) => return refuse(&connection, &request, &denial).into(),
     };
     // After the login, so that strangers take no place in a queue.
     let _running_write = match wait_for_turn(&adapter.scheduler, &connection, &request).await {
@@ -105,6 +104,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
         connection: &connection,
         caller,
         client: connection.config_client(header(payload, "Vipserver-Tag")),
+        response_kind: request.response_kind(),
     };
     if !only_reads(&request) {
         let is_leased = matches!(
@@ -123,6 +123,27 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     }
     let response = isolate_future("a read of a Nacos client", dispatch(&context, request)).await;
     response.unwrap_or_else(|panicked| error(FAILURE, &panicked.to_string()))
+}
+
+/// The response to a request whose credentials or role were not accepted.
+fn refuse(connection: &ClientConnection, request: &ClientRequest, denial: &AccessDenied) -> Payload {
+    let is_lasting = matches!(denial, AccessDenied::Forbidden(_) | AccessDenied::PlainText(_));
+    let is_sent_once_per_connection = matches!(
+        request,
+        ClientRequest::ChangeInstances { .. }
+            | ClientRequest::SubscribeService { .. }
+            | ClientRequest::ListenToConfigs { .. }
+    );
+    if !is_lasting && is_sent_once_per_connection && !connection.retries_failed_requests() {
+        connection.note_lost_request();
+    }
+    match denial {
+        // The Java client repeats the request after this class, and then tries another member.
+        AccessDenied::Unavailable(_) | AccessDenied::TooManyAttempts => {
+            encode_failure("ErrorResponse", FAILURE, FAILURE, &denial.to_string())
+        }
+        _ => encode_failure(request.response_kind(), FAILURE, NO_RIGHT, &denial.to_string()),
+    }
 }
 
 async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Response {
@@ -173,7 +194,7 @@ async fn wait_for_turn<'s>(
     let turn = turn.and_then(|()| (!only_reads(request)).then(|| scheduler.start_write()).transpose());
     match turn {
         Ok(running_write) => Ok(running_write),
-        Err(Overloaded) if !connection.retries_shed_requests() => Ok(None),
+        Err(Overloaded) if !connection.retries_failed_requests() => Ok(None),
         Err(Overloaded) => {
             scheduler.record_shed(priority);
             sleep_until(arrived_at + MIN_REJECTION_TIME).await;

@@ -482,7 +482,9 @@ async fn every_kind_of_request_needs_a_user() {
                 body.to_string().into_bytes(),
                 [(name.to_owned(), value.to_owned())].into(),
             );
-            let response = respond(&adapter, client.peer, &payload).await.write();
+            let response = respond(&adapter, client.peer, &payload).await;
+            assert_ne!(response.kind(), "ErrorResponse", "the client would not log in again");
+            let response = response.write();
             let response = String::from_utf8_lossy(&response);
             assert!(response.contains("\"errorCode\":403"), "{kind} with {name}: {response}");
         }

@@ -17,8 +17,9 @@ use crate::protocol::nacos::naming::{HeartbeatSchedule, NamingError};
 
 /// The version of Nacos whose behavior clients can expect.
 pub(super) const NACOS_VERSION: &str = "2.5.1";
-/// Lifetime of a token in seconds. Clients log in again before it ends.
-const TOKEN_TTL: u32 = 18_000;
+/// The `tokenTtl` of a login, in seconds. A token is valid for hours, but Go and Python clients, and Java clients before
+/// 2.5, log in again only when this time runs out. It therefore bounds their outage after a token becomes invalid.
+const TOKEN_TTL: u32 = 120;
 /// The server accepts every user, so the token has no secret.
 const TOKEN: &str = "AUTH_DISABLED";
 
