@@ -318,6 +318,11 @@ impl WatchedConfig {
 }
 
 impl ConfigSubscription {
+    /// The config that the client listens to.
+    pub fn config_id(&self) -> &ConfigId {
+        &self.config.id
+    }
+
     /// The checksum of the content that this client gets; empty if there is none.
     pub fn md5(&self, client: &ConfigClient) -> String {
         let checksums = self.config.checksums(&self.catalog.member);

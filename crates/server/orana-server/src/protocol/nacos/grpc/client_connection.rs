@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
-use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigId, ConfigSubscription};
+use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigSubscription};
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
@@ -63,8 +63,9 @@ pub(super) struct ClientConnection {
     /// The tag of the latest request to listen to configurations.
     pub(super) config_tag: Mutex<String>,
     pub(super) pushes: Arc<PushQueue>,
-    /// Dropping an entry ends the interest.
-    pub(super) configs: Mutex<HashMap<ConfigId, ConfigSubscription, RandomState>>,
+    /// By the key as the client spells it, because the client ignores a notification with another spelling, such as the
+    /// tenant `public` for an empty one. Dropping an entry ends the interest.
+    pub(super) configs: Mutex<HashMap<Arc<NacosConfigKey>, ConfigSubscription, RandomState>>,
     /// Dropping an entry ends the subscription.
     pub(super) services: Mutex<Subscriptions>,
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,

@@ -24,18 +24,19 @@ const NOT_FOUND: i64 = 300;
 /// Describes a client among the listeners of a configuration.
 struct ListeningConnection {
     connection: Weak<ClientConnection>,
+    key: Arc<NacosConfigKey>,
     /// Each request of a connection has its own credentials. These are the ones that subscribed.
     account: Option<Arc<str>>,
 }
 
 impl ListenerSource for ListeningConnection {
-    fn listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
+    fn listeners(&self, _: &ConfigId) -> Vec<ConfigListener> {
         let Some(connection) = self.connection.upgrade() else {
             return Vec::new();
         };
         let client = connection.config_client(connection.config_tag.lock().clone());
         let configs = connection.configs.lock();
-        let listener = configs.get(config).map(|subscription| ConfigListener {
+        let listener = configs.get(&self.key).map(|subscription| ConfigListener {
             protocol: ProtocolKind::Nacos,
             address: connection.peer,
             account: self.account.clone(),
@@ -65,9 +66,7 @@ pub(super) async fn respond(
         ClientRequest::ListenToConfigs { contexts, .. } => {
             let mut configs = context.connection.configs.lock();
             for listened in contexts {
-                if let Ok(id) = config_id_of_key(&listened.key) {
-                    configs.remove(&id);
-                }
+                configs.remove(&listened.key);
             }
             encode_success(context.response_kind, ChangedConfigs { changed_configs: &[] })
         }
@@ -109,7 +108,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
     };
     let release = find_release(&config, &context.client, tag.trim());
     let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.content));
-    if let Some(subscription) = context.connection.configs.lock().get_mut(&config.id) {
+    if let Some(subscription) = context.connection.configs.lock().get_mut(key) {
         subscription.note_md5(&md5);
     }
     let content = release.and_then(|release| release.stored.version.content.as_utf8());
@@ -161,13 +160,13 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
         match subscribe(context, &key, &md5) {
-            Ok(id) => changed.push((id, key)),
+            Ok(()) => changed.push(key),
             Err(response) => return *response,
         }
     }
-    let differs = |(id, _): &(ConfigId, NacosConfigKey)| {
+    let differs = |key: &NacosConfigKey| {
         let configs = connection.configs.lock();
-        configs.get(id).is_some_and(|one| !one.is_current(&context.client))
+        configs.get(key).is_some_and(|one| !one.is_current(&context.client))
     };
     changed.retain(differs);
     // The client may have a newer version than this member.
@@ -176,39 +175,41 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
         changed.clear();
     }
     changed.retain(differs);
-    let changed_configs = &Vec::from_iter(changed.into_iter().map(|(_, key)| key));
+    let changed_configs = &changed;
     encode_success(context.response_kind, ChangedConfigs { changed_configs })
 }
 
 /// Records the checksum that the client has. The error is the response to the whole request.
-fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> Result<ConfigId, Box<Payload>> {
+fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> Result<(), Box<Payload>> {
     let id = config_id_of_key(key).map_err(|error| failure(context.response_kind, &error))?;
     let mut configs = context.connection.configs.lock();
-    if !configs.contains_key(&id) {
+    if !configs.contains_key(key) {
         if configs.len() >= MAX_LISTENED {
             let message = format!("one connection can listen to {MAX_LISTENED} configurations");
             return Err(encode_failure(context.response_kind, FAILURE, OVER_LIMIT, &message).into());
         }
         let connection = Arc::downgrade(context.connection);
+        let key = Arc::new(key.clone());
         let source = Arc::new(ListeningConnection {
             connection: connection.clone(),
+            key: key.clone(),
             account: context.caller.account_name(),
         });
-        let key = Arc::new(key.clone());
+        let notified_key = key.clone();
         let on_change = move || {
             if let Some(connection) = connection.upgrade() {
-                connection.notify_listener(&key);
+                connection.notify_listener(&notified_key);
             }
         };
         let catalog = &context.adapter.catalog;
         let listening = catalog.listen(&context.caller, &context.connection.share, &id, source, on_change);
         configs.insert(
-            id.clone(),
+            key,
             listening.map_err(|error| failure(context.response_kind, &error.into()))?,
         );
     }
-    if let Some(subscription) = configs.get_mut(&id) {
+    if let Some(subscription) = configs.get_mut(key) {
         subscription.note_md5(md5);
     }
-    Ok(id)
+    Ok(())
 }

@@ -178,7 +178,8 @@ impl SubscriberSource for NacosGrpcAdapter {
             }
             let config_client = connection.config_client(connection.config_tag.lock().clone());
             client.set_reported_host(&config_client.address);
-            for (id, subscription) in connection.configs.lock().iter() {
+            for subscription in connection.configs.lock().values() {
+                let id = subscription.config_id();
                 let is_behind = || !subscription.is_current(&config_client);
                 client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
                 client.set_receipt(subscription.receipt());

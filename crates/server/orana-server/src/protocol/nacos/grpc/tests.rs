@@ -447,6 +447,15 @@ async fn a_changed_configuration_is_pushed_with_the_key_of_the_client() {
         .expect("published");
     assert_eq!(old.push().await, ServerPush::Text(key("")));
     assert_eq!(new.push().await, ServerPush::Text(key("public")));
+
+    new.call(listen("", "0")).await.expect("a response");
+    old.call(ConfigPublishRequest::new(key(""), "other text"))
+        .await
+        .expect("published");
+    let pushes = [new.push().await, new.push().await];
+    for tenant in ["", "public"] {
+        assert!(pushes.contains(&ServerPush::Text(key(tenant))), "{pushes:?}");
+    }
 }
 
 #[tokio::test]
