@@ -2,6 +2,7 @@
 
 mod accounts;
 mod audit;
+mod batches;
 mod client;
 mod derived_data;
 mod drainers;

@@ -235,7 +235,12 @@ impl RouteClient {
             ZooKeeperCall::CreateSibling => requests::create(&sibling, b"", NodeMode::Ephemeral),
         };
         let reply = self.session.call(&request)?;
-        Ok(format!("{} {}", reply.header.err, String::from_utf8_lossy(&reply.body)))
+        // The header of the only result of a multi-read is its type, a flag and its error code.
+        let code = match (call, reply.body.get(5..9)) {
+            (ZooKeeperCall::MultiRead, Some(code)) => i32::from_be_bytes(code.try_into()?),
+            _ => reply.header.err,
+        };
+        Ok(format!("{code} {}", String::from_utf8_lossy(&reply.body)))
     }
 
     fn send_grpc(&self, call: GrpcCall, subject: &Subject) -> String {

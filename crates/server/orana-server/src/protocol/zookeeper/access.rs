@@ -83,6 +83,11 @@ impl ConnectionPermissions {
     pub(super) fn may_see(&self, path: &str) -> bool {
         self.is_unrestricted.load(Acquire) || request_permissions::may_see(&self.caller.lock(), path)
     }
+
+    /// Whether the client may list the children of this path.
+    pub(super) fn may_list(&self, path: &str) -> bool {
+        self.is_unrestricted.load(Acquire) || request_permissions::may_list(&self.caller.lock(), path)
+    }
 }
 
 impl ClientConnection {

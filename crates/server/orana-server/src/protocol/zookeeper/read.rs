@@ -310,6 +310,13 @@ impl ReadContext<'_> {
         decisions: &mut AclDecisions,
     ) -> Result<NodeRef<'_>, ErrorCode> {
         let path = request.path.as_deref().ok_or(ErrorCode::MarshallingError)?;
+        let is_in_scope = match kind {
+            WatchKind::Child => self.permissions.may_list(path),
+            _ => self.permissions.may_see(path),
+        };
+        if !is_in_scope {
+            return Err(ErrorCode::NoAuth);
+        }
         let node = self.state.node(path).ok_or(ErrorCode::NoNode)?;
         if !node.permits_again(decisions, Permission::Read, self.identities) {
             return Err(ErrorCode::NoAuth);

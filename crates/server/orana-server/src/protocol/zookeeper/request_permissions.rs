@@ -39,6 +39,12 @@ pub(super) fn may_see(caller: &Caller, path: &str) -> bool {
     caller.sees(PUBLIC_NAMESPACE, path) || is_shared(caller, path)
 }
 
+/// Whether the client may list the children of the node. A guest may use a foreign group as a directory, but does not
+/// learn the names in it.
+pub(super) fn may_list(caller: &Caller, path: &str) -> bool {
+    caller.sees(PUBLIC_NAMESPACE, path) || (is_shared(caller, path) && !caller.is_guest())
+}
+
 /// The names of the children that the client may see; `None` if it may see all. A shared directory such as `/services`
 /// also has the names of other teams.
 pub(super) fn visible_children<'s>(caller: &Caller, path: &str, node: &NodeRef<'s>) -> Option<Vec<Cow<'s, str>>> {
@@ -120,10 +126,12 @@ impl RequestPermissions<'_> {
             Some(R::SetWatches2(watches)) => self.restore(&watches.one_shot),
             Some(R::MultiRead(ops)) => {
                 self.read(None)?;
-                ops.iter().try_for_each(|op| match op {
+                // This only audits the first forbidden path. Each operation gets its own result.
+                let _ = ops.iter().try_for_each(|op| match op {
                     MultiOp::GetChildren(_) => self.list(op.path()),
                     _ => self.read(op.path()),
-                })
+                });
+                Ok(())
             }
             Some(R::Create(node) | R::Create2(node) | R::CreateContainer(node) | R::CreateTtl(node)) => {
                 self.create(node)
@@ -157,11 +165,10 @@ impl RequestPermissions<'_> {
         }
     }
 
-    /// A guest may use a foreign group as a directory, but does not learn the names in it.
     fn list(&self, path: Option<&str>) -> Result<(), AccessDenied> {
         self.read(path)?;
         match path {
-            Some(path) if self.caller.is_guest() => self.caller.check_reading(PUBLIC_NAMESPACE, path),
+            Some(path) if !may_list(self.caller, path) => Err(self.caller.reject_resource(PUBLIC_NAMESPACE, path)),
             _ => Ok(()),
         }
     }
@@ -170,7 +177,10 @@ impl RequestPermissions<'_> {
         self.read(None)?;
         let lists = [&watches.data, &watches.exist, &watches.child];
         let mut paths = lists.into_iter().flatten().flatten();
-        paths.try_for_each(|path| self.read(path.as_deref()))
+        // This only audits the first forbidden path. A client sends all its watches at once and ignores the response, so
+        // a refusal would silently end the others.
+        let _ = paths.try_for_each(|path| self.read(path.as_deref()));
+        Ok(())
     }
 
     fn write(&self, path: Option<&str>) -> Result<(), AccessDenied> {

@@ -49,7 +49,7 @@ impl ClientConnection {
         for path in paths
             .iter()
             .flatten()
-            .filter(|path| drain::applies_to(path) && state.node(path).is_some())
+            .filter(|path| drain::applies_to(path) && state.node(path).is_some() && self.permissions.may_see(path))
         {
             let mut lists = self.watched_lists.lock();
             let hash = self.adapter.path_hasher.hash_one(&**path);

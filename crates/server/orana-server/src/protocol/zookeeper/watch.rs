@@ -95,20 +95,22 @@ pub(super) fn restore(
             code = rejected;
         }
     };
-    for path in paths(data) {
+    // The scopes of the account may have changed since the client set a watch.
+    let is_visible = |path: &&str| reader.permissions.may_see(path);
+    for path in paths(data).filter(is_visible) {
         match reader.state.node(path) {
             None => queue.push_catch_up_event(now, WatchEventKind::Deleted, path),
             Some(node) if node.stat().mzxid > seen => queue.push_catch_up_event(now, WatchEventKind::DataChanged, path),
             Some(_) => arm(path, WatchKind::Data),
         }
     }
-    for path in paths(exist) {
+    for path in paths(exist).filter(is_visible) {
         match reader.state.node(path) {
             Some(_) => queue.push_catch_up_event(now, WatchEventKind::Created, path),
             None => arm(path, WatchKind::Data),
         }
     }
-    for path in paths(child) {
+    for path in paths(child).filter(is_visible) {
         match reader.state.node(path) {
             None => queue.push_catch_up_event(now, WatchEventKind::Deleted, path),
             Some(node) if node.stat().pzxid > seen => {

@@ -5,6 +5,7 @@ mod error;
 mod history;
 mod http;
 mod http_request;
+mod listened_key;
 mod polled_configs;
 mod publication;
 mod search;
@@ -13,6 +14,7 @@ mod tests;
 
 pub(super) use error::ConfigError;
 pub(super) use http::routes;
+pub(super) use listened_key::{audit_skipped_key, listened_config};
 pub(super) use polled_configs::LongPolls;
 pub(super) use publication::{Publisher, config_id, config_id_of_key, find_release, format_of, publish, remove};
 pub(super) use search::config_ids;

@@ -13,7 +13,7 @@ use orana_member::panic_policy::Mutex;
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use tokio::sync::watch;
 
-use super::{ConfigError, config_id_of_key};
+use super::{ConfigError, audit_skipped_key, config_id_of_key, listened_config};
 
 /// The sets of all open polls.
 #[derive(Default)]
@@ -53,10 +53,10 @@ struct Pollers {
 }
 
 impl LongPolls {
-    /// Starts a poll of `listener` for `contexts`.
+    /// Starts a poll of `listener` for those of `contexts` that the caller may listen to.
     ///
     /// # Errors
-    /// If a key is invalid or outside the caller's scope, or the client has reached its share of subscriptions.
+    /// If the client has reached its share of subscriptions.
     pub(super) fn open(
         self: &Arc<Self>,
         catalog: &Arc<Catalog>,
@@ -66,11 +66,10 @@ impl LongPolls {
     ) -> Result<LongPoll, ConfigError> {
         // Clients list their keys in the order of a hash table.
         contexts.sort_by(|one, other| sort_key(one).cmp(&sort_key(other)));
-        // Another account may have made the set.
-        for context in &contexts {
-            let id = config_id_of_key(&context.key)?;
-            let permission = caller.check_reading(&id.namespace, &id.path());
-            permission.map_err(orana_catalog::CatalogError::from)?;
+        // This precedes the lookup, because another account may have made the set.
+        let is_skipped = |context: &mut ConfigListenContext| listened_config(caller, &context.key).is_none();
+        if let Some(skipped) = contexts.extract_if(.., is_skipped).last() {
+            audit_skipped_key(caller, &skipped.key);
         }
         let hash = self.hasher.hash_one(Vec::from_iter(contexts.iter().map(sort_key)));
         let known = self.sets.lock().get(&hash).and_then(Weak::upgrade);

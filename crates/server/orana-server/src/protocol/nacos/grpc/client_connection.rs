@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use ahash::RandomState;
+use orana_access::Caller;
 use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigSubscription};
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
@@ -25,6 +26,7 @@ use super::connection_lease::{ConnectionLease, LeaseError};
 use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
+use crate::protocol::nacos::config::audit_skipped_key;
 use crate::scheduler::{PushKey, Scheduler};
 
 /// Time without a message after which the client is asked for a sign of life.
@@ -37,6 +39,8 @@ const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 const SHED_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time after which a client with a lost request is asked to reconnect. This paces a client whose password stays wrong.
 const LOST_REQUEST_DELAY: Duration = Duration::from_secs(15);
+/// A skipped key is audited this often, because only a rejection that repeats is reported as a problem.
+const SKIPPED_KEY_AUDIT_INTERVAL: Duration = Duration::from_secs(40);
 /// A client has repeated its subscriptions within this time after it reconnected, even under overload.
 const RESUBSCRIPTION_TIME: Duration = Duration::from_secs(60);
 /// A client's second reconnect completes within this time, even if it first tries two members that do not respond.
@@ -66,11 +70,13 @@ pub(super) struct ClientConnection {
     /// By the key as the client spells it, because the client ignores a notification with another spelling, such as the
     /// tenant `public` for an empty one. Dropping an entry ends the interest.
     pub(super) configs: Mutex<HashMap<Arc<NacosConfigKey>, ConfigSubscription, RandomState>>,
+    /// One of the keys that the client listens to in vain.
+    skipped_key: Mutex<Option<Box<SkippedKey>>>,
     /// Dropping an entry ends the subscription.
     pub(super) services: Mutex<Subscriptions>,
     pub(super) fuzzy_watches: Mutex<HashMap<FuzzyPattern, Arc<FuzzyWatch>, RandomState>>,
     /// The sender of the latest request with a token.
-    pub(super) caller: Mutex<Option<orana_access::Caller>>,
+    pub(super) caller: Mutex<Option<Caller>>,
     pub(super) tracked: TrackedConnection,
     /// For its subscriptions, listeners and patterns.
     pub(super) share: ClientShare,
@@ -90,6 +96,13 @@ pub(super) struct ClientConnection {
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
     keeps_instances: AtomicBool,
+}
+
+/// A key that its listener may not read. The client believes that it listens, and does not ask again for minutes.
+struct SkippedKey {
+    key: NacosConfigKey,
+    caller: Caller,
+    audited_at: Instant,
 }
 
 struct Liveness {
@@ -143,6 +156,7 @@ impl ClientConnection {
             setup,
             pushes,
             configs: Mutex::default(),
+            skipped_key: Mutex::default(),
             caller: Mutex::default(),
             services: Mutex::default(),
             fuzzy_watches: Mutex::default(),
@@ -265,10 +279,33 @@ impl ClientConnection {
         if is_overdue || silence >= IDLE_TIMEOUT + DETECTION_TIMEOUT {
             self.send_elsewhere();
         }
+        if let Some(skipped) = &mut *self.skipped_key.lock()
+            && now >= skipped.audited_at + SKIPPED_KEY_AUDIT_INTERVAL
+        {
+            skipped.audited_at = now;
+            audit_skipped_key(&skipped.caller, &skipped.key);
+        }
         if self.has_withheld_changes.load(Ordering::Relaxed) && self.member.has_quorum() {
             self.has_withheld_changes.store(false, Ordering::Relaxed);
             self.notify_outdated_listeners();
         }
+    }
+
+    /// The client has asked to listen to a key that is not served.
+    pub(super) fn note_skipped_key(&self, caller: &Caller, key: NacosConfigKey) {
+        self.skipped_key.lock().get_or_insert_with(|| {
+            audit_skipped_key(caller, &key);
+            Box::new(SkippedKey {
+                key,
+                caller: caller.clone(),
+                audited_at: Instant::now(),
+            })
+        });
+    }
+
+    pub(super) fn stop_listening(&self, key: &NacosConfigKey) {
+        self.configs.lock().remove(key);
+        self.skipped_key.lock().take_if(|skipped| skipped.key == *key);
     }
 
     /// The client responds to each notice by listening again, which makes this member catch up.

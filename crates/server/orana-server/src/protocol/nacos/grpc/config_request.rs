@@ -13,7 +13,9 @@ use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
 
 use super::client_connection::ClientConnection;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use crate::protocol::nacos::config::{self, ConfigError, Publisher, config_id_of_key, find_release, format_of};
+use crate::protocol::nacos::config::{
+    self, ConfigError, Publisher, config_id_of_key, find_release, format_of, listened_config,
+};
 
 /// Maximum number of configurations that one connection listens to. Java clients open another connection
 /// after 3,000.
@@ -64,9 +66,8 @@ pub(super) async fn respond(
         ClientRequest::RemoveConfig { key, tag } => done(context, remove(context, &key, tag).await),
         ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts).await,
         ClientRequest::ListenToConfigs { contexts, .. } => {
-            let mut configs = context.connection.configs.lock();
             for listened in contexts {
-                configs.remove(&listened.key);
+                context.connection.stop_listening(&listened.key);
             }
             encode_success(context.response_kind, ChangedConfigs { changed_configs: &[] })
         }
@@ -159,7 +160,11 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
     connection.config_tag.lock().clone_from(&context.client.tag);
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
-        match subscribe(context, &key, &md5) {
+        let Some(id) = listened_config(&context.caller, &key) else {
+            connection.note_skipped_key(&context.caller, key);
+            continue;
+        };
+        match subscribe(context, &key, &id, &md5) {
             Ok(()) => changed.push(key),
             Err(response) => return *response,
         }
@@ -180,8 +185,7 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
 }
 
 /// Records the checksum that the client has. The error is the response to the whole request.
-fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> Result<(), Box<Payload>> {
-    let id = config_id_of_key(key).map_err(|error| failure(context.response_kind, &error))?;
+fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, id: &ConfigId, md5: &str) -> Result<(), Box<Payload>> {
     let mut configs = context.connection.configs.lock();
     if !configs.contains_key(key) {
         if configs.len() >= MAX_LISTENED {
@@ -202,7 +206,7 @@ fn subscribe(context: &RequestContext<'_>, key: &NacosConfigKey, md5: &str) -> R
             }
         };
         let catalog = &context.adapter.catalog;
-        let listening = catalog.listen(&context.caller, &context.connection.share, &id, source, on_change);
+        let listening = catalog.listen(&context.caller, &context.connection.share, id, source, on_change);
         configs.insert(
             key,
             listening.map_err(|error| failure(context.response_kind, &error.into()))?,
