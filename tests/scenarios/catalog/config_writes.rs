@@ -2,6 +2,8 @@
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
+use orana_tests::clients::raw_client::RawClient;
+use orana_tests::clients::requests;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
 use serde_json::{Value, json};
@@ -186,6 +188,50 @@ fn publishing_the_ciphertext_of_the_canary_keeps_its_data_key() {
             publish(&nacos, "content=new&encryptedDataKey=new-key&betaIps=10.1.0.1")?;
             api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*"), content)?;
             ensure_stored(&nacos, json!({"content": content, "encryptedDataKey": data_key}))?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn a_deletion_through_any_protocol_ends_the_canary_releases() {
+    run_scenario("config-delete-canary", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let ports = cluster.ports[0];
+        let api = AdminClient::new(ports.http);
+        let nacos = AdminClient::new(ports.nacos);
+        let through_nacos = || {
+            nacos
+                .expect(200, &format!("DELETE /nacos/v1/cs/configs?{NAME}"), "")
+                .map(drop)
+        };
+        let through_api = || api.expect(200, &format!("DELETE /v1/{CONFIG}"), "").map(drop);
+        let through_zookeeper = || {
+            let mut session = RawClient::connect(ports.zookeeper, 30_000)?;
+            ensure!(session.call(&requests::delete("/dubbo/config/G/a"))?.is_ok());
+            Ok(())
+        };
+        let cases: [(&str, bool, &dyn Fn() -> Result<()>); 5] = [
+            ("Nacos", true, &through_nacos),
+            ("the API", true, &through_api),
+            ("ZooKeeper", true, &through_zookeeper),
+            ("Nacos, with releases alone", false, &through_nacos),
+            ("the API, with releases alone", false, &through_api),
+        ];
+        for (name, has_content, delete) in cases {
+            if has_content {
+                publish(&nacos, "content=stable")?;
+            }
+            publish(&nacos, "content=canary&betaIps=127.0.0.1")?;
+            publish(&nacos, "content=tagged&tag=blue")?;
+
+            delete()?;
+
+            publish(&nacos, "content=again")?;
+            let content = nacos.expect(200, &format!("GET /nacos/v1/cs/configs?{NAME}"), "")?;
+            ensure!(content == "again", "{name}: {content}");
+            nacos.expect(404, &format!("GET /nacos/v1/cs/configs?{NAME}&tag=blue"), "")?;
+            through_nacos()?;
         }
         Ok(())
     });

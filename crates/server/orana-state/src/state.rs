@@ -180,6 +180,7 @@ impl State {
                 .and_then(|()| self.execute(command, changes)),
         };
         if let Ok(effect) = &result {
+            self.end_releases_of_deleted_configs(changes, start);
             self.audit_command(command, &changes[start..]);
             if !observers.is_empty() {
                 self.report_instances(command, account, effect, &changes[start..], observers);

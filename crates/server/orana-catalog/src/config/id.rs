@@ -19,7 +19,7 @@ use std::sync::Arc;
 use orana_access::subject_of_key;
 use orana_core::NamespaceId;
 use orana_core::audit::ConfigName;
-use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH};
+use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH, to_config_name, to_node_name};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, State, Zxid, path};
 use serde::{Deserialize, Serialize};
@@ -437,25 +437,6 @@ fn rule_group(data_id: &str) -> &'static str {
         MIGRATION_GROUP
     } else {
         DUBBO_GROUP
-    }
-}
-
-/// A name that has a `$` already is the name of a node.
-fn to_node_name(name: &str) -> String {
-    if name.contains('$') {
-        name.to_owned()
-    } else {
-        name.replace("___", "$")
-    }
-}
-
-/// A name such as `_$` stays as it is, because its other spelling would mean `$_`.
-fn to_config_name(name: &str) -> String {
-    let spelled = name.replace('$', "___");
-    if to_node_name(&spelled) == name {
-        spelled
-    } else {
-        name.to_owned()
     }
 }
 

@@ -188,6 +188,9 @@ impl ConfigPlan {
             self.write_attributes(&id.release_path(&audience.record_name()), write);
             return Ok(());
         }
+        if version.is_none() {
+            self.end_releases(state, id);
+        }
         match id.location() {
             ConfigLocation::Record => {
                 let data = version.map(|version| VersionRecord::encode(version, None));
@@ -203,6 +206,14 @@ impl ConfigPlan {
     /// Whether the plan changes nothing.
     pub fn is_empty(&self) -> bool {
         self.change.writes.is_empty() && self.change.records.is_empty()
+    }
+
+    /// The state ends the releases of a config whose content is deleted. But a config can consist of releases alone.
+    fn end_releases(&mut self, state: &State, id: &ConfigId) {
+        for release in state.record_names(Area::CanaryReleases, &id.record_names()) {
+            let names: [&str; 4] = [&id.namespace, &id.group, &id.data_id, release];
+            self.write_record(state, Area::CanaryReleases, &names, None, None);
+        }
     }
 
     fn write_record(
@@ -345,7 +356,7 @@ impl Publication {
         let is_same = match (present, &version) {
             // Publishing the stable content again is how a client rolls back a rollout.
             (Some(_), Some(_)) if self.audience.is_none() && config.staged().is_some() => false,
-            (None, None) => true,
+            (None, None) => self.audience.is_some() || config.canary.is_empty(),
             (Some(present), Some(wanted)) if config.is_generated && self.audience.is_none() => {
                 present.content == wanted.content
             }

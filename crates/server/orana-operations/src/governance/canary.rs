@@ -133,6 +133,14 @@ fn endings(config: &Config) -> Vec<ConfigWrite> {
         .collect()
 }
 
+fn ends_canary_release(id: &ConfigId) -> Message {
+    message!(
+        EndsCanaryRelease,
+        "this ends the canary release of `{data_id}`, and an undo does not restore it",
+        data_id = id.display_data_id()
+    )
+}
+
 fn ends_rollout(id: &ConfigId) -> Message {
     message!(
         EndsRollout,
@@ -147,14 +155,6 @@ impl PlannedChange {
         self.canary_writes.extend(endings(config));
     }
 
-    /// For a deletion, which also ends the texts for tags.
-    pub(super) fn end_all_releases(&mut self, config: &Config) {
-        for release in &config.canary {
-            self.canary_writes
-                .push(canary_write(&config.id, release.audience.clone(), None));
-        }
-    }
-
     /// Warns of each canary release that the change ends, and of each whose clients it does not reach.
     pub(super) fn report_canary_releases(&mut self, state: &State) -> OperationResult<()> {
         let mut ended = BTreeSet::new();
@@ -163,11 +163,7 @@ impl PlannedChange {
             if is_lost && ended.insert(&write.id) {
                 self.warnings.push(match write.audience {
                     Some(Audience::Stage(_)) => ends_rollout(&write.id),
-                    _ => message!(
-                        EndsCanaryRelease,
-                        "this ends the canary release of `{data_id}`, and an undo does not restore it",
-                        data_id = write.id.display_data_id()
-                    ),
+                    _ => ends_canary_release(&write.id),
                 });
             }
         }
@@ -176,6 +172,8 @@ impl PlannedChange {
             let config = Config::read(state, &write.id)?;
             if !ends_release && config.staged().is_some() {
                 self.warnings.push(ends_rollout(&write.id));
+            } else if !ends_release && open_release(&config).is_some() && write.after.is_none() {
+                self.warnings.push(ends_canary_release(&write.id));
             } else if !ends_release && open_release(&config).is_some() {
                 self.warnings.push(message!(
                     CanaryReleaseStays,

@@ -182,6 +182,7 @@ fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationR
     let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
         let write = PlannedWrite {
             id: made.id,
+            existed: made.before.is_some(),
             before: made.before,
             after: made.after,
             changed: id,

@@ -150,7 +150,6 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<
         return Err(missing(&config.id));
     }
     change.writes.push(PlannedWrite::new(config, None));
-    change.end_all_releases(config);
     Ok(())
 }
 

@@ -33,6 +33,8 @@ pub(super) struct PlannedWrite {
     pub(super) after: Option<Version>,
     /// The command that has written `before`.
     pub(super) changed: Zxid,
+    /// Whether the config had content or a canary release.
+    pub(super) existed: bool,
 }
 
 /// Writes that are applied together, with their entry in the audit log.
@@ -77,13 +79,14 @@ impl PlannedWrite {
             before: present.version().cloned(),
             after,
             changed: present.changed,
+            existed: present.exists(),
         }
     }
 
     fn changes_anything(&self) -> bool {
         match (&self.before, &self.after) {
             (Some(before), Some(after)) => !before.has_same_content(after),
-            (before, after) => before.is_some() || after.is_some(),
+            (_, after) => self.existed || after.is_some(),
         }
     }
 

@@ -98,9 +98,6 @@ pub(crate) fn plan_undo(
                 data_id = made.id.display_data_id()
             )));
         };
-        if after.is_none() {
-            change.end_all_releases(&present);
-        }
         change.writes.push(PlannedWrite::new(&present, after));
     }
     change.allows_invalid_rules = true;

@@ -9,6 +9,7 @@ use orana_core::Timestamp;
 use crate::id::Zxid;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
+use crate::registry::registration::PUBLIC_NAMESPACE;
 use crate::state::State;
 use crate::tree::change::{ChangeKind, TreeChange};
 use crate::tree::node::{NodeOwner, NodeSlot};
@@ -51,6 +52,39 @@ pub(crate) fn is_text(path: &str) -> bool {
         || path
             .strip_prefix(CONFIG_AREA_PATH)
             .is_some_and(|rest| !rest.starts_with("public/"))
+}
+
+/// The namespace, group and data ID of the config whose content is at `path`.
+fn config_names(path: &str) -> Option<[String; 3]> {
+    if let Some(names) = path.strip_prefix(CONFIG_AREA_PATH) {
+        return Vec::from_iter(names.split('/').map(str::to_owned)).try_into().ok();
+    }
+    let (group, data_id) = path.strip_prefix("/dubbo/config/")?.split_once('/')?;
+    Some([
+        PUBLIC_NAMESPACE.to_owned(),
+        to_config_name(group),
+        to_config_name(data_id),
+    ])
+}
+
+/// The spelling of a group or data ID in Nacos, where Dubbo writes `$` as `___`. A name such as `_$` stays as it is,
+/// because its other spelling would mean `$_`.
+pub fn to_config_name(name: &str) -> String {
+    let spelled = name.replace('$', "___");
+    if to_node_name(&spelled) == name {
+        spelled
+    } else {
+        name.to_owned()
+    }
+}
+
+/// The inverse of [`to_config_name`]. A name that has a `$` already is the name of a node.
+pub fn to_node_name(name: &str) -> String {
+    if name.contains('$') {
+        name.to_owned()
+    } else {
+        name.replace("___", "$")
+    }
 }
 
 /// The interface and the application in `/dubbo/config/mapping/INTERFACE/APPLICATION`. Such a node is a mapping of
@@ -124,6 +158,38 @@ impl State {
             None => self.tree.find(path),
         };
         slot.and_then(|slot| self.tree.node(slot).data()).unwrap_or_default()
+    }
+
+    /// Removes the canary releases of each config that the changes from `start` on have deleted. Their clients would
+    /// otherwise keep that content, even after the config is published again. Doing it here covers every protocol, and
+    /// releases that the proposing member did not know yet.
+    pub(crate) fn end_releases_of_deleted_configs(&mut self, changes: &mut Vec<TreeChange>, start: usize) {
+        let mut releases = Vec::new();
+        for change in &changes[start..] {
+            let had_content = change.kind != ChangeKind::Created && is_text(&change.path) && !change.data().is_empty();
+            if had_content && self.stored_text(&change.path).is_empty() {
+                releases.extend(self.releases_of(&change.path));
+            }
+        }
+        releases.sort_unstable();
+        releases.dedup();
+        for names in releases {
+            if let Some(slot) = self.system_node(&names.each_ref().map(String::as_str)) {
+                self.remove_system_node(slot, changes);
+            }
+        }
+    }
+
+    /// The area, namespace, group, data ID and name of each canary release of the config at `path`.
+    fn releases_of(&self, path: &str) -> Vec<[String; 5]> {
+        let Some(names) = config_names(path) else {
+            return Vec::new();
+        };
+        let releases = self.record_names(Area::CanaryReleases, &names.each_ref().map(String::as_str));
+        let [namespace, group, data_id] = &names;
+        releases
+            .map(|release| [Area::CanaryReleases.name(), namespace, group, data_id, release].map(str::to_owned))
+            .collect()
     }
 
     /// Records a new version if the change produced one, and returns the config's path in that case.
