@@ -267,3 +267,13 @@ fn a_long_list_is_plain_json_although_the_client_offers_gzip() {
         Ok(())
     });
 }
+
+#[tier(basic)]
+fn the_capabilities_of_the_ai_registry_are_not_found() {
+    run_scenario("nacos-ai-capabilities", 0, |scenario| {
+        let server = NacosServer::start_product(scenario, NacosProduct::Orana)?;
+        let (status, _) = server.request("GET", "/nacos/v3/client/ai/capabilities", &[])?;
+        ensure!(status == 404, "status {status}");
+        Ok(())
+    });
+}

@@ -103,6 +103,7 @@ impl NacosAdapter {
         http::routes(operations)
             .merge(config::routes(operations))
             .method_not_allowed_fallback(unsupported::reject_path)
+            .route(unsupported::AI_CAPABILITIES_PATH, any(StatusCode::NOT_FOUND))
             .route("/nacos/{*path}", any(unsupported::reject_path))
             .with_state(self.clone())
     }

@@ -14,6 +14,10 @@ use crate::http::shorten;
 /// The code of Nacos for an error of the server.
 const SERVER_ERROR: u32 = 30000;
 
+/// The Java client 3.3 asks here before a call to the AI registry. It takes 404 as "unknown" and then checks the abilities
+/// of its connection, but fails on 501.
+pub(super) const AI_CAPABILITIES_PATH: &str = "/nacos/v3/client/ai/capabilities";
+
 /// A parameter that selects a function, with the methods and values that work. `false` selects nothing.
 struct FunctionSwitch {
     parameter: &'static str,

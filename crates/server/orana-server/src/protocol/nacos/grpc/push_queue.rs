@@ -23,6 +23,15 @@ use super::service_topic::ServiceTopic;
 use crate::scheduler::PushSlot;
 use crate::traffic::TrafficCounters;
 
+/// The server's part of Nacos' `AbilityKey`. With `false`, the Java client refuses a call at once. With a missing key, it
+/// sends the request, and takes the `ErrorResponse` for a broken connection.
+const ABILITIES: [(&str, bool); 5] = [
+    ("supportPersistentInstanceByGrpc", true),
+    ("fuzzyWatch", true),
+    ("lock", false),
+    ("mcp", false),
+    ("agent", false),
+];
 /// Time in which a client acknowledges a request.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of requests in a row without an acknowledgment after which the connection is closed.
@@ -101,7 +110,7 @@ impl Push {
         }
         let message = match self {
             Push::Abilities => {
-                let ability_table = BTreeMap::from([("supportPersistentInstanceByGrpc", true), ("fuzzyWatch", true)]);
+                let ability_table = BTreeMap::from(ABILITIES);
                 PushMessage::new("SetupAckRequest", "internal", Abilities { ability_table })
             }
             Push::Detection => PushMessage::new("ClientDetectionRequest", "internal", NoFields {}),

@@ -102,7 +102,12 @@ impl TestClient {
             setup.expect("JSON"),
             HashMap::new(),
         ));
-        assert!(matches!(client.push().await, ServerPush::Abilities(_)));
+        let ServerPush::Abilities(abilities) = client.push().await else {
+            panic!("the first push must have the abilities");
+        };
+        for unsupported in ["lock", "mcp", "agent"] {
+            assert_eq!(abilities.get(unsupported), Some(&false));
+        }
         client
     }
 
