@@ -233,7 +233,7 @@ fn weight_zero_stops_the_calls_to_a_eureka_instance_until_the_weight_is_raised()
                 ensure_fields(&clients.ports.eureka_list("shop")?[0], json!({"status": status}))
             })
         };
-        let mut instance = eureka_instance("shop", 1);
+        let instance = eureka_instance("shop", 1);
         clients.register_in_eureka(&instance)?;
         set_weight(0.0)?;
         wait_for_status("OUT_OF_SERVICE")?;
@@ -243,8 +243,7 @@ fn weight_zero_stops_the_calls_to_a_eureka_instance_until_the_weight_is_raised()
             json!({"weight": 0.0, "enabled": true}),
         )?;
 
-        // A client that repeats the status it sees in the list does not make that status permanent.
-        instance["status"] = json!("OUT_OF_SERVICE");
+        // The status in the list does not become part of the next registration.
         clients.register_in_eureka(&instance)?;
         set_weight(100.0)?;
         wait_for_status("UP")

@@ -60,6 +60,28 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     });
 }
 
+/// Not for the tier `upstream`: Eureka keeps the instance out of service.
+#[tier(quick)]
+fn a_client_has_its_latest_status_unless_an_operator_overrides_it() {
+    run_scenario("eureka-own-status", 1, |scenario| {
+        let server = EurekaServer::launch_orana(scenario)?;
+        let mut python = start_python(scenario, &server)?;
+        python.peer.wait_for("READY", START_TIMEOUT)?;
+        let port = python.port;
+        let mut report = |status: &str, expected: &str| {
+            python.peer.send_line(&format!("STATUS {status}"))?;
+            python.wait_for("python", &format!("127.0.0.1 {port} {expected}"))
+        };
+        for status in ["STARTING", "OUT_OF_SERVICE", "UP", "OUT_OF_SERVICE", "UP"] {
+            report(status, status)?;
+        }
+
+        let instance = format!("apps/PYTHON/127.0.0.1:python:{port}");
+        server.request("PUT", &format!("{instance}/status?value=OUT_OF_SERVICE"), "")?;
+        report("UP", "OUT_OF_SERVICE")
+    });
+}
+
 #[tier(releases, upstream)]
 fn a_real_server_passes_on_what_its_clients_do() {
     run_scenario("eureka-peer", 1, |scenario| {

@@ -51,6 +51,17 @@ fn each_request_has_the_response_that_clients_depend_on() {
         let (conflict, newer) = server.send("PUT", "apps/SHOP/a1?lastDirtyTimestamp=999", &replicated, "")?;
         ensure!(conflict == 409 && newer.contains("\"a1\""), "{conflict} {newer}");
 
+        // A client's own status is its latest one, whereas Eureka keeps the first `UP` or `OUT_OF_SERVICE`.
+        if server.orana().is_some() {
+            for own in ["STARTING", "OUT_OF_SERVICE", "UP", "OUT_OF_SERVICE", "UP"] {
+                let mut fields = registration("a2");
+                fields["instance"]["status"] = own.into();
+                fields["instance"]["lastDirtyTimestamp"] = "1000".into();
+                ensure!(status("POST", "apps/SHOP", &fields.to_string())? == 204);
+                ensure!(status_of("a2")? == own, "{own}");
+            }
+        }
+
         // The status of an operator.
         expect("PUT", "apps/SHOP/a1/status?value=OUT_OF_SERVICE", 200)?;
         ensure!(status_of("a1")? == "OUT_OF_SERVICE");

@@ -2,7 +2,7 @@
 
     application.py SERVICE_URL OWN_PORT
 
-The commands and the output are those of EurekaApplication.java.
+The commands and the output are those of EurekaApplication.java. `STATUS status` registers again with that status.
 """
 
 import asyncio
@@ -26,6 +26,9 @@ async def main(server, port):
     print("READY", flush=True)
     loop = asyncio.get_running_loop()
     while line := await loop.run_in_executor(None, sys.stdin.readline):
+        if line.startswith("STATUS "):
+            await client.register(status=line.split()[1])
+            continue
         instances = client.applications.get_application(line.strip()).instances
         for each in instances:
             print("INSTANCE", each.hostName, each.port.port, each.status, each.metadata, flush=True)

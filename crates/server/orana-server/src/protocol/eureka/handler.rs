@@ -260,7 +260,7 @@ impl<'r> RequestHandler<'r> {
                 self.check_application(name, Access::Write)?;
             }
         }
-        self.registrar.register(instance, self.client.is_replicated).await?;
+        self.registrar.register(instance).await?;
         // Java clients take 200 for a failure.
         Ok(StatusCode::NO_CONTENT.into_response())
     }

@@ -164,7 +164,7 @@ pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> In
 
 /// Applies the status that an operator has set through any protocol.
 pub(super) fn lay_status_over(instance: &mut InstanceInfo, overridden: Option<InstanceStatus>) {
-    instance.status = effective_status(instance.status, overridden, None, false);
+    instance.status = effective_status(instance.status, overridden);
     instance.overridden_status = overridden.unwrap_or_default();
 }
 

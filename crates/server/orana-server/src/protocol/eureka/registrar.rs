@@ -101,7 +101,7 @@ impl StoredInstance {
 
 impl EurekaRegistrar<'_> {
     /// Registers an instance, or replaces its registration.
-    pub(super) async fn register(&self, mut instance: InstanceInfo, is_replicated: bool) -> Result<(), EurekaError> {
+    pub(super) async fn register(&self, mut instance: InstanceInfo) -> Result<(), EurekaError> {
         check_name("app", &instance.app)?;
         check_name("instanceId", &instance.instance_id)?;
         if instance.last_dirty == 0 {
@@ -110,7 +110,6 @@ impl EurekaRegistrar<'_> {
         // The client was registered at another server, which knew the status.
         let brought = Some(instance.overridden_status).filter(|status| *status != InstanceStatus::Unknown);
         let existing = self.find(&name_of(&instance))?;
-        let existing_status = existing.as_ref().map(|existing| existing.instance.status);
         let kept = existing.as_ref().and_then(StoredInstance::status_override);
         let mut overridden = kept.or(brought);
         match &existing {
@@ -122,7 +121,7 @@ impl EurekaRegistrar<'_> {
             None => instance.lease.up_since = 0,
         }
         instance.overridden_status = overridden.unwrap_or_default();
-        instance.status = effective_status(instance.status, overridden, existing_status, is_replicated);
+        instance.status = effective_status(instance.status, overridden);
 
         let directory = directory_of(&instance);
         let id = instance.instance_id.clone();
@@ -167,7 +166,7 @@ impl EurekaRegistrar<'_> {
         }
         let current = stored.instance.status;
         let overridden = stored.status_override();
-        let status = effective_status(current, overridden, Some(current), renewal.is_replicated);
+        let status = effective_status(current, overridden);
         if status == InstanceStatus::Unknown {
             // An operator has given up a status, and only the client knows the right one.
             return Err(EurekaError::NotFound);

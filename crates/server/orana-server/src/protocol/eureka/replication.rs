@@ -92,7 +92,7 @@ async fn apply_operation(
             };
             return registrar.renew(&name, renewal).await;
         }
-        (Some(ReplicationAction::Register), Some(instance)) => registrar.register(instance, true).await,
+        (Some(ReplicationAction::Register), Some(instance)) => registrar.register(instance).await,
         (Some(ReplicationAction::Cancel), _) => registrar.cancel(&name).await,
         (Some(ReplicationAction::StatusUpdate), _) => {
             let status = operation.status.unwrap_or_default();

@@ -1,25 +1,17 @@
-//! Decides the status that clients see, if the application, an operator and the registry disagree.
+//! Decides the status that clients see, if the application and an operator disagree.
 
 use orana_wire::eureka::InstanceStatus;
 
-/// The status of an instance that was registered or renewed with `reported`. `overridden` is the one that an
-/// operator has set, `existing` the one that clients see until now.
+/// The status of an instance whose client last registered with `reported`. `overridden` is the one that an operator
+/// has set. As in Eureka, an override does not hide that an application is down or starting.
 ///
-/// An application can always declare itself unavailable. It can return from `OUT_OF_SERVICE` only through
-/// another status, or if the operator gives up the override.
-pub(super) fn effective_status(
-    reported: InstanceStatus,
-    overridden: Option<InstanceStatus>,
-    existing: Option<InstanceStatus>,
-    is_replicated: bool,
-) -> InstanceStatus {
-    let is_decided = |status: &InstanceStatus| matches!(status, InstanceStatus::Up | InstanceStatus::OutOfService);
-    if !is_decided(&reported) {
-        return reported;
+/// Eureka also lets an earlier `UP` or `OUT_OF_SERVICE` win over `reported`. That keeps an application out of service
+/// for good if its readiness check reported so during startup, so the earlier status plays no part here.
+pub(super) fn effective_status(reported: InstanceStatus, overridden: Option<InstanceStatus>) -> InstanceStatus {
+    match reported {
+        InstanceStatus::Up | InstanceStatus::OutOfService => overridden.unwrap_or(reported),
+        InstanceStatus::Down | InstanceStatus::Starting | InstanceStatus::Unknown => reported,
     }
-    // The other server has applied this rule already.
-    let existing = existing.filter(|status| !is_replicated && is_decided(status));
-    overridden.or(existing).unwrap_or(reported)
 }
 
 #[cfg(test)]
@@ -27,20 +19,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_rule_that_matches_decides() {
-        use InstanceStatus::{Down, OutOfService, Starting, Unknown, Up};
-        for (reported, overridden, existing, is_replicated, expected) in [
-            (Starting, Some(Up), Some(Up), false, Starting),
-            (Up, Some(OutOfService), Some(Up), false, OutOfService),
-            (Up, None, Some(OutOfService), false, OutOfService),
-            (Up, None, Some(OutOfService), true, Up),
-            (OutOfService, None, Some(Up), false, Up),
-            (Up, None, Some(Down), false, Up),
-            (Up, None, Some(Unknown), false, Up),
-            (Up, None, None, false, Up),
+    fn an_override_replaces_only_up_and_out_of_service() {
+        use InstanceStatus::{Down, OutOfService, Starting, Up};
+        for (reported, overridden, expected) in [
+            (Starting, Some(Up), Starting),
+            (Down, Some(OutOfService), Down),
+            (Up, Some(OutOfService), OutOfService),
+            (OutOfService, Some(Up), Up),
+            (OutOfService, None, OutOfService),
+            (Up, None, Up),
         ] {
-            let status = effective_status(reported, overridden, existing, is_replicated);
-            assert_eq!(status, expected, "{reported:?} {overridden:?} {existing:?}");
+            assert_eq!(
+                effective_status(reported, overridden),
+                expected,
+                "{reported:?} {overridden:?}"
+            );
         }
     }
 }
