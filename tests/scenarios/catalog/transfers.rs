@@ -281,6 +281,38 @@ fn the_command_line_moves_configs_through_a_file_and_a_directory() {
     });
 }
 
+#[tier(basic)]
+fn an_export_skips_and_reports_the_names_that_it_cannot_write() {
+    run_scenario("transfers-names", 0, |scenario| {
+        let (cluster, api) = start(scenario)?;
+        let longest = "a".repeat(256);
+        for (status, group, data_id) in [
+            (400, "..", "a"),
+            (400, "G", "."),
+            (200, ".git", "config"),
+            (200, "G", "订单.yaml"),
+            (200, "G", &longest),
+        ] {
+            let names = format!("tenant=dev&group={group}&dataId={}", encode_segment(data_id));
+            api.expect(status, &format!("POST /nacos/v1/cs/configs?{names}&content=a"), "")?;
+        }
+
+        let path = "/nacos/v1/cs/configs?exportV2=true&tenant=dev";
+        let (_, zipped) = http::binary_request(cluster.ports[0].nacos, "GET", path, "", &[])?;
+        let files = orana_wire::nacos::archive::unzip(&zipped)?;
+        ensure!(files.iter().any(|file| file.path == "G/订单.yaml"));
+        let report = files.iter().find(|file| file.path == "skipped.txt");
+        ensure!(report.context("a report")?.data.starts_with(b".git/config was skipped"));
+
+        let directory = scenario.dir().join("export");
+        let failure = api.command(&format!("config export {} -n dev", directory.display()));
+        let failure = failure.err().context("an incomplete export")?.to_string();
+        ensure!(failure.contains("(skipped: 2)"), "{failure}");
+        ensure!(directory.join("G/订单.yaml").is_file());
+        Ok(())
+    });
+}
+
 fn start_loading(scenario: &TestScenario, members: usize) -> Result<(ProtocolCluster, AdminClient)> {
     let directory = scenario.dir().join("configs");
     for path in ["public/G/edited", "dev/G/deleted", "dev/G/a.yml"] {

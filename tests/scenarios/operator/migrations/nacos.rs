@@ -8,7 +8,7 @@ use orana_tests::scenario::eventually;
 use orana_tests::{InteropProcess, TreeClient, run_scenario, tier};
 use serde_json::Value;
 
-use super::nacos3_gateway::{ACCOUNT, CHINESE_NAME, CIPHERTEXT, Nacos3Gateway, RENAMED};
+use super::nacos3_gateway::{ACCOUNT, CIPHERTEXT, ILLEGAL_NAME, Nacos3Gateway, RENAMED};
 use super::{CHANGE_TIMEOUT, MigrationServer};
 
 const RULE: &str = "group=dubbo&dataId=a.B___C::.tag-router";
@@ -125,7 +125,7 @@ fn a_config_with_a_name_that_orana_rejects_is_reported_and_the_rest_is_copied() 
 
         import.expect(
             6,
-            &[&format!("cannot copy `/public/SHOP/{CHINESE_NAME}`"), ": 126 created"],
+            &[&format!("cannot copy `/public/SHOP/{ILLEGAL_NAME}`"), ": 126 created"],
         )?;
         nacos.ensure_equal(&orana, &[])
     });
@@ -149,7 +149,7 @@ fn an_import_keeps_following_after_server_errors_and_reports_each_problem_once()
         };
 
         nacos.publish(&format!("group=SHOP&dataId={RENAMED}"), "text")?;
-        wait_for_note(CHINESE_NAME)?;
+        wait_for_note(ILLEGAL_NAME)?;
         gateway.is_failing.store(true, Ordering::SeqCst);
         wait_for_note("connecting again")?;
         nacos.publish(MAPPING, "later")?;

@@ -17,9 +17,9 @@ use orana_tests::clients::http;
 pub(super) const ACCOUNT: &str = "nacos:secret";
 /// A stored text that the gateway decrypts.
 pub(super) const CIPHERTEXT: &str = "c2VjcmV0";
-/// A data ID that the gateway shows as [`CHINESE_NAME`], like a Nacos that once allowed such names.
+/// A data ID that the gateway shows as [`ILLEGAL_NAME`], like a server that allows punctuation in names.
 pub(super) const RENAMED: &str = "legacy-name";
-pub(super) const CHINESE_NAME: &str = "订单.yaml";
+pub(super) const ILLEGAL_NAME: &str = "订单（旧）.yaml";
 const TOKEN: &str = "eyJhbGciOiJIUzI1NiJ9";
 
 /// It ends when it is dropped.
@@ -86,10 +86,10 @@ fn serve(stream: TcpStream, backend: u16, must_fail: bool) -> Result<()> {
     let (status, response) = if must_fail {
         (500, "server is DOWN now".to_owned())
     } else {
-        let target = target.replace(&*percent::encode(CHINESE_NAME), RENAMED);
+        let target = target.replace(&*percent::encode(ILLEGAL_NAME), RENAMED);
         answer(method, &target, &String::from_utf8(body)?, backend)?
     };
-    let response = response.replace(RENAMED, CHINESE_NAME);
+    let response = response.replace(RENAMED, ILLEGAL_NAME);
     let head = format!(
         "HTTP/1.1 {status} \r\nContent-Length: {}\r\nConnection: close",
         response.len()

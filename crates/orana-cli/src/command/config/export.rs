@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
-use orana_api::transfers::{ExportConfigs, ExportedConfigs, TransferStatus};
+use orana_api::transfers::{ExportConfigs, ExportedConfigs, SkipReason, SkippedFile, TransferStatus};
 use orana_server::read_config_directory;
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use tempfile::NamedTempFile;
@@ -18,6 +18,9 @@ use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::table_cell::row;
 use crate::terminal::{print, progress};
+
+/// The limit of common file systems. A data ID can be longer.
+const MAX_FILE_NAME_BYTES: usize = 255;
 
 #[derive(Args)]
 pub(super) struct ExportArgs {
@@ -40,6 +43,10 @@ struct DirectoryPlan {
     statuses: BTreeMap<String, TransferStatus>,
     /// The written files, and the metadata of these and of the files that stay.
     files: Vec<ArchiveFile>,
+}
+
+fn has_too_long_name(path: &str) -> bool {
+    path.split('/').any(|name| name.len() > MAX_FILE_NAME_BYTES)
 }
 
 fn is_written(status: TransferStatus, policy: PolicyArg) -> bool {
@@ -106,10 +113,17 @@ impl ExportArgs {
                 dry_run: false,
             })?
         };
+        let is_zip = target.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip"));
+        for path in exported
+            .configs
+            .extract_if(.., |path| !is_zip && has_too_long_name(path))
+        {
+            let reason = SkipReason::Name;
+            exported.skipped.push(SkippedFile { path, reason });
+        }
         print_skipped(&exported.skipped);
         let bytes = BASE64_STANDARD.decode(exported.archive.take().unwrap_or_default());
         let bytes = bytes.map_err(failure)?;
-        let is_zip = target.extension().is_some_and(|end| end.eq_ignore_ascii_case("zip"));
         let written = if is_zip {
             if !client.is_structured() {
                 print::text(&exported.configs.join("\n"))?;
@@ -165,7 +179,8 @@ impl ExportArgs {
     ) -> Result<usize, CommandError> {
         let directory = &self.target;
         // This leaves out each path that is not GROUP/DATA_ID, whatever the server has sent.
-        let exported = archive::unzip(zipped).and_then(archive::to_configs).map_err(failure)?;
+        let mut exported = archive::unzip(zipped).and_then(archive::to_configs).map_err(failure)?;
+        exported.configs.retain(|config| !has_too_long_name(&config.path()));
         let mut present = Vec::new();
         if directory.exists() {
             let files = read_config_directory(directory).map_err(failure)?;

@@ -408,7 +408,7 @@ fn print_warnings(config: &PlannedConfig) {
 pub(super) fn print_skipped(files: &[SkippedFile]) {
     for SkippedFile { path, reason } in files {
         let reason = match reason {
-            SkipReason::Name => "it is not named GROUP/DATA_ID",
+            SkipReason::Name => "its name is not a GROUP/DATA_ID that a file can have",
             SkipReason::Binary => "it is a hidden binary file",
             SkipReason::Empty => "it is empty",
             SkipReason::Missing => "it is listed in the metadata, but the file is missing",

@@ -36,7 +36,8 @@ pub(super) const MAPPING_GROUP: &str = "mapping";
 pub(super) const DUBBO_GROUP: &str = "dubbo";
 const MIGRATION_GROUP: &str = "DUBBO_SERVICEDISCOVERY_MIGRATION";
 
-const MAX_NAME_BYTES: usize = 512;
+/// Nacos allows 256 characters, and a Chinese one takes three bytes.
+const MAX_NAME_BYTES: usize = 768;
 
 /// Identifies a configuration. It displays as `NAMESPACE/GROUP/DATA_ID`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
@@ -64,13 +65,14 @@ impl ConfigId {
     /// Checks the names. Each protocol has further rules for its clients.
     ///
     /// # Errors
-    /// If a name is empty, has more than 512 bytes, or contains a slash or a control character.
+    /// If a name has more than 768 bytes, or cannot be the name of a znode: it is empty, `.` or `..`, or contains a slash
+    /// or a control character.
     pub fn new(namespace: &NamespaceId, group: &str, data_id: &str) -> Result<ConfigId, CatalogError> {
         for (field, name) in [("group", group), ("data_id", data_id)] {
-            let is_name = matches!(name, "." | "..") || path::is_valid_name(name);
-            if !is_name || name.contains('/') || name.len() > MAX_NAME_BYTES {
+            if !path::is_valid_name(name) || name.len() > MAX_NAME_BYTES {
                 return Err(CatalogError::Invalid(format!(
-                    "`{field}`: expected a name of 1 to {MAX_NAME_BYTES} bytes, without `/` and control characters"
+                    "`{field}`: expected a name of 1 to {MAX_NAME_BYTES} bytes, without `/` and control characters, \
+                     and other than `.` and `..`"
                 )));
             }
         }
@@ -496,7 +498,7 @@ mod tests {
             assert_eq!(id(group, data_id).path(), path);
         }
         assert_eq!(
-            id("dubbo", "..").location(),
+            id("dubbo", "..:::provider:shop").location(),
             ConfigLocation::Record,
             "no node can have this name"
         );
@@ -516,7 +518,7 @@ mod tests {
         let pairs = parts
             .iter()
             .flat_map(|one| parts.iter().map(move |other| format!("{one}{other}")));
-        let names: Vec<String> = pairs.filter(|name| !name.is_empty()).collect();
+        let names: Vec<String> = pairs.filter(|name| path::is_valid_name(name)).collect();
         for group in &names {
             for data_id in &names {
                 let id = id(group, data_id);

@@ -187,7 +187,6 @@ fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
 fn a_write_planned_on_a_stale_state_keeps_the_attributes_of_other_writers() {
     for (namespace, data_id, audience) in [
         ("public", "k", None),
-        ("public", "..", None),
         ("dev", "k", None),
         ("dev", "k", Some(Audience::Label("zone=a".into()))),
         ("dev", "k", Some(Audience::Tag("a/b".into()))),

@@ -54,7 +54,7 @@ transfer-skipped = { $count ->
     [one] 1 file is skipped
    *[other] { $count } files are skipped
   }
-transfer-skipped-name = { $path } is not named GROUP/DATA_ID.
+transfer-skipped-name = { $path } is not a GROUP/DATA_ID that a file can have.
 transfer-skipped-binary = { $path } is a hidden binary file.
 transfer-skipped-empty = { $path } is empty.
 transfer-skipped-missing = { $path } is named in the metadata, but there is no such file.

@@ -99,8 +99,10 @@ pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationRe
             Some(target) => target.clone(),
             None => parse_tenant(&key.tenant, row.line)?,
         };
-        let id = ConfigId::new(&namespace, &key.group, &key.data_id);
-        let id = id.map_err(|error| DumpError::new(row.line, error))?;
+        let Ok(id) = ConfigId::new(&namespace, &key.group, &key.data_id) else {
+            input.skipped.push(skipped(&key, SkipReason::Name));
+            continue;
+        };
         let tags = tables.tags.get(&key).map(|tags| tags.join(","));
         match to_content(&key, row, tags) {
             Ok(content) => input.configs.push(IncomingConfig { id, content }),

@@ -135,7 +135,6 @@ fn an_error_names_its_line() {
         (",('','G','b',CONCAT('a','b'));", "is an expression"),
         (",('','G','b',_gbk 0xc4e3);", "is an expression"),
         (",('','G','a','again');", "row on line 2"),
-        (",('','G','b/c','c');", "without `/`"),
         (",('a b','G','b','c');", "letters, digits"),
         (";DELETE FROM config_info;", "changes rows"),
         (";UPDATE config_info SET content='x' WHERE id=9;", "select one row"),
@@ -211,6 +210,20 @@ fn the_tenant_public_supersedes_the_empty_tenant() {
         assert_eq!(remove_superseded(&mut tables).len(), reported);
         assert!(tables.configs.values().map(|row| &row.content).eq([b"new"]));
     }
+}
+
+#[test]
+fn a_row_with_an_invalid_name_is_skipped() {
+    let script = format!("{INSERT} ('','G','a','c'), ('','..','a','c'), ('','G','b/c','c')");
+    let input = to_input(script.as_bytes(), None).unwrap();
+    assert_eq!(input.configs.len(), 1);
+    assert!(
+        input
+            .skipped
+            .iter()
+            .map(|row| &row.path)
+            .eq(["public/../a", "public/G/b/c"])
+    );
 }
 
 #[test]

@@ -16,8 +16,8 @@ use orana_wire::nacos::config::NacosConfigKey;
 use super::ConfigError;
 
 /// Nacos' limits.
-const MAX_DATA_ID_BYTES: usize = 256;
-const MAX_GROUP_BYTES: usize = 128;
+const MAX_DATA_ID_CHARS: usize = 256;
+const MAX_GROUP_CHARS: usize = 128;
 /// The types that Nacos knows.
 const FORMATS: [&str; 8] = ["properties", "xml", "json", "text", "html", "yaml", "toml", "unset"];
 
@@ -31,12 +31,12 @@ pub(crate) enum Publisher {
     Tool,
 }
 
-/// Checks the names with the rules of Nacos.
+/// Checks the names with the rules of Nacos. Its clients, and its servers before 2.3, allow the letters of any language.
 pub(crate) fn config_id(tenant: &str, group: &str, data_id: &str) -> Result<ConfigId, ConfigError> {
-    let is_name = |letter: char| letter.is_ascii_alphanumeric() || "_-.:".contains(letter);
+    let is_name = |letter: char| letter.is_alphanumeric() || "_-.:".contains(letter);
     let check = |name: &str, value: &str, limit: usize| match value {
         "" => Err(ConfigError::Invalid(format!("Required parameter '{name}' is missing"))),
-        _ if value.len() > limit => Err(ConfigError::Invalid(format!(
+        _ if value.chars().count() > limit => Err(ConfigError::Invalid(format!(
             "Param '{name}' is illegal, the param length should not exceed {limit}."
         ))),
         _ if !value.chars().all(is_name) => Err(ConfigError::Invalid(format!(
@@ -44,8 +44,8 @@ pub(crate) fn config_id(tenant: &str, group: &str, data_id: &str) -> Result<Conf
         ))),
         _ => Ok(()),
     };
-    check("dataId", data_id, MAX_DATA_ID_BYTES)?;
-    check("group", group, MAX_GROUP_BYTES)?;
+    check("dataId", data_id, MAX_DATA_ID_CHARS)?;
+    check("group", group, MAX_GROUP_CHARS)?;
     let namespace = NamespaceId::parse(namespace(tenant))
         .map_err(|error| ConfigError::Invalid(format!("Param 'tenant' is illegal, {error}.")))?;
     Ok(ConfigId::new(&namespace, group, data_id)?)
@@ -171,10 +171,18 @@ mod tests {
                 Ok(NamespaceId::public())
             );
         }
-        for (group, data_id) in [("", "d"), ("g", ""), ("g", "a/b"), ("g", "\u{6e2c}"), ("a b", "d")] {
+        for (group, data_id) in [
+            ("", "d"),
+            ("g", ""),
+            ("g", "a/b"),
+            ("..", "d"),
+            ("g", "."),
+            ("a b", "d"),
+        ] {
             assert!(config_id("", group, data_id).is_err(), "{group} {data_id}");
         }
         assert!(config_id("", "g", &"a".repeat(257)).is_err());
+        assert!(config_id("", "...", &"测".repeat(256)).is_ok());
     }
 
     #[test]

@@ -156,7 +156,11 @@ async fn zookeeper_and_nacos_clients_share_configs() {
 async fn a_text_is_replaced_only_if_it_is_the_expected_one() {
     let dir = tempfile::tempdir().expect("a directory");
     let service = service(dir.path()).await;
-    for id in [id("", "g", "d"), id("other", "g", "d"), id("", "g", "..")] {
+    for id in [
+        id("", "g", "d"),
+        id("other", "g", "d"),
+        id("", "dubbo", "..:::provider:shop"),
+    ] {
         let first = change("1", Some("0"), &[]);
         service.publish(&id, &first).await.expect("an absent text is inserted");
         let second = change("2", Some("0"), &[]);

@@ -14,7 +14,7 @@ use orana_catalog::{ConfigId, StoredVersion};
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_operations::{OperationError, Operations};
-use orana_wire::nacos::archive::{self, ArchiveForm, ArchivedConfig};
+use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -32,6 +32,9 @@ const WRONG_METADATA: i64 = 100_002;
 const UNREADABLE_FILE: i64 = 100_004;
 const EMPTY_FILE: i64 = 100_005;
 const NOTHING_SELECTED: i64 = 100_006;
+
+/// The response to an export is only the ZIP file, so this file in it names the configs that it lacks.
+const SKIPPED_FILE: &str = "skipped.txt";
 
 /// Why nothing was written.
 struct TransferRejection {
@@ -103,16 +106,31 @@ fn to_archived(id: &ConfigId, stored: StoredVersion) -> Result<ArchivedConfig, C
         description: Some(attributes.description),
         data_key: None,
     };
-    let obstacle = if !stored.version.data_key.is_empty() {
-        "only its clients can decrypt it"
-    } else if !archive::is_portable_path(&config.path()) {
-        "its name is not safe as the name of a file"
-    } else {
+    if stored.version.data_key.is_empty() {
         return Ok(config);
-    };
+    }
     Err(ConfigError::Unsupported(format!(
-        "cannot export `{id}`, because {obstacle}; select the others with `ids`"
+        "cannot export `{id}`, because only its clients can decrypt it; select the others with `ids`"
     )))
+}
+
+fn to_files(mut configs: Vec<ArchivedConfig>, form: ArchiveForm) -> Vec<ArchiveFile> {
+    let skipped = configs.extract_if(.., |config| !archive::is_portable_path(&config.path()));
+    let lines = skipped.map(|config| {
+        format!(
+            "{} was skipped, because its name is not safe for a file\n",
+            config.path()
+        )
+    });
+    let report = String::from_iter(lines);
+    let mut files = archive::to_files(configs, form);
+    if !report.is_empty() {
+        files.push(ArchiveFile {
+            path: SKIPPED_FILE.to_owned(),
+            data: report.into_bytes(),
+        });
+    }
+    files
 }
 
 /// A ZIP file with the configurations that the parameters of a search select.
@@ -125,7 +143,7 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
     let source = namespace(&search.tenant).to_owned();
     let page = search.run(request.catalog(), &request.caller).await?;
     let configs = page.items.into_iter().map(|(id, stored)| to_archived(&id, stored));
-    let files = archive::to_files(configs.collect::<Result<_, _>>()?, form);
+    let files = to_files(configs.collect::<Result<_, _>>()?, form);
     let zipped = request.catalog().blocking(move |_| archive::zip(&files)).await?;
     let zipped = zipped.map_err(|error| ConfigError::Failed(error.to_string()))?;
     request.caller.audit(AuditEvent::ConfigsExported { namespace: source });
