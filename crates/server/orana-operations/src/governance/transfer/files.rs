@@ -10,7 +10,7 @@ use orana_wire::nacos::archive::{
     self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect,
 };
 
-use super::plan::{IncomingConfig, IncomingContent, TransferInput};
+use super::plan::{IncomingConfig, IncomingContent, TransferInput, UNSET_FORMAT};
 use super::selection::{Selection, skipped};
 use super::{dump, too_large};
 use crate::inventory::parse_namespace;
@@ -148,12 +148,13 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
         let attributes = selected.version.attributes;
         let content = selected.version.content.into_bytes();
         let data_key = Some(selected.version.data_key).filter(|key| !key.is_empty());
+        let format = Some(attributes.format).filter(|format| !format.is_empty());
         let config = ArchivedConfig {
             group: selected.id.group.to_string(),
             data_id: selected.id.data_id.to_string(),
             data_key: data_key.map(|key| ArchivedDataKey::new(key, &content)),
             content,
-            format: Some(attributes.format).filter(|format| !format.is_empty()),
+            format: Some(format.unwrap_or_else(|| UNSET_FORMAT.to_owned())),
             application: Some(attributes.application),
             description: Some(attributes.description),
         };

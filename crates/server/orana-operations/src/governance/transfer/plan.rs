@@ -26,6 +26,9 @@ use crate::{OperationError, OperationResult};
 /// A transfer whose differences take longer is rejected as too large.
 const DIFF_TIME: Duration = Duration::from_secs(10);
 
+/// The type that an export states for a config without one. Nacos requires a type, and has this word for none.
+pub(super) const UNSET_FORMAT: &str = "unset";
+
 /// What a transfer brings.
 #[derive(Default)]
 pub(super) struct TransferInput {
@@ -76,7 +79,7 @@ impl IncomingContent {
             IncomingContent::File(file) => file_patch(file, AttributePatch::default(), present).apply(present),
             IncomingContent::DumpRow { file, attributes } => file_patch(file, *attributes, present).apply(present),
         };
-        // No format means `text`, but a file must name one.
+        // Nacos clients are told `text` for a config without a format, so a Nacos export says so, too.
         let is_plain = |version: &Version| matches!(&*version.attributes.format, "" | "text");
         if let Some(present) = present
             && is_plain(present)
@@ -92,12 +95,8 @@ impl IncomingContent {
 fn file_patch(file: ArchivedConfig, further: AttributePatch, present: Option<&Version>) -> ConfigPatch {
     let data_key = file.matching_data_key().map(str::to_owned);
     let guessed = file.format_of_key().map(str::to_owned);
-    let format = match present {
-        None => file.format.or(guessed),
-        // An export has guessed it, too.
-        Some(present) if present.attributes.format.is_empty() && file.format == guessed => None,
-        Some(_) => file.format,
-    };
+    let stated = file.format.filter(|format| format != UNSET_FORMAT);
+    let format = stated.or(guessed.filter(|_| present.is_none()));
     ConfigPatch {
         content: Some(NewContent {
             bytes: file.content.into(),
@@ -281,7 +280,10 @@ mod tests {
             (None, None, version("new", "yaml", "")),
             (None, Some(&present), version("new", "", "core")),
             (Some("text"), Some(&present), version("new", "", "core")),
-            (Some("yaml"), Some(&present), version("new", "", "core")),
+            (Some("yaml"), Some(&present), version("new", "yaml", "core")),
+            (Some("text"), None, version("new", "text", "")),
+            (Some(UNSET_FORMAT), Some(&present), version("new", "", "core")),
+            (Some(UNSET_FORMAT), None, version("new", "yaml", "")),
             (Some("json"), Some(&present), version("new", "json", "core")),
         ] {
             assert_eq!(file(format).into_version(present), expected);
