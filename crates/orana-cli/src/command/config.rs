@@ -40,7 +40,7 @@ enum ConfigAction {
     /// Try new content on some clients first with a canary release (gray or beta release in Nacos)
     #[command(subcommand, visible_alias = "canaries")]
     Canary(Box<canary::CanaryAction>),
-    /// Import a Nacos MySQL dump, a ZIP file or a directory as a single change that can be undone
+    /// Import a Nacos SQL dump, a ZIP file or a directory as a single change that can be undone
     Import(transfer::ImportArgs),
     /// Export configs to a ZIP file or a directory
     Export(export::ExportArgs),

@@ -44,7 +44,7 @@ const OTHER_PREFIXES: [&str; 10] = [
     "SERVER_SERVLET_",
     "TIME_ZONE",
 ];
-const IMPORT_HINT: &str = "Orana does not use a database. To import the configs of a Nacos MySQL dump, run `orana config \
+const IMPORT_HINT: &str = "Orana does not use a database. To import the configs of a Nacos SQL dump, run `orana config \
     import FILE.sql`, or mount the dump and set ORANA_LOAD_CONFIGS=FILE.sql (`--load-configs FILE.sql`)";
 
 /// The variables and mounted properties of the container.

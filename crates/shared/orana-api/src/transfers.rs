@@ -52,7 +52,7 @@ pub struct ImportConfigs {
     /// only `namespace` is written: it gets its own configs from the dump, or those of the dump's only namespace.
     #[serde(default)]
     pub all_namespaces: bool,
-    /// A ZIP file exported by Nacos, or a MySQL dump of its database, in Base64. Send either this or `files`.
+    /// A ZIP file exported by Nacos, or a SQL dump of its database, in Base64. Send either this or `files`.
     pub archive: Option<String>,
     /// The files of a directory.
     #[serde(default)]

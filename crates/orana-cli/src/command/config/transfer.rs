@@ -25,7 +25,7 @@ use crate::terminal::{print, progress};
 
 #[derive(Args)]
 pub(crate) struct ImportArgs {
-    /// A MySQL dump of Nacos (all its namespaces, unless -n or the context selects one), a ZIP file of Nacos or Orana,
+    /// A SQL dump of Nacos (all its namespaces, unless -n or the context selects one), a ZIP file of Nacos or Orana,
     /// or a directory with files GROUP/DATA_ID
     #[arg(value_name = "FILE.sql|FILE.zip|DIR")]
     source: PathBuf,

@@ -504,7 +504,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "load-configs",
-        doc: "A Nacos MySQL dump or ZIP file, a flat directory, or a directory with files NAMESPACE/GROUP/DATA_ID. \
+        doc: "A Nacos SQL dump or ZIP file, a flat directory, or a directory with files NAMESPACE/GROUP/DATA_ID. \
          At startup, creates the configurations that the server has never had, and overwrites nothing",
         field: SettingField::OptionalPath(|c| &mut c.load_configs),
     },

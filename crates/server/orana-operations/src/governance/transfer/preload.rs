@@ -35,7 +35,7 @@ impl ConfigPreload {
         Ok(ConfigPreload(input))
     }
 
-    /// Parses a MySQL dump of Nacos with all its namespaces, or a ZIP file for `public`.
+    /// Parses a SQL dump of Nacos with all its namespaces, or a ZIP file for `public`.
     ///
     /// # Errors
     /// If the file is malformed, has no configs, or exceeds the limits of one import.

@@ -1,9 +1,10 @@
-//! Turns a MySQL dump of a Nacos database into the input of a transfer.
+//! Turns a MySQL or PostgreSQL dump of a Nacos database into the input of a transfer.
 //!
 //! ```text
 //!  bytes ─▶ script.rs: statements ─▶ statement.rs: rows ─▶ tables.rs: NacosTables ─▶ TransferInput
 //! ```
 
+mod postgresql;
 mod script;
 mod statement;
 mod tables;
@@ -45,7 +46,10 @@ impl DumpError {
 
     /// For SQL that may be valid, but that only a database can run.
     fn unsupported(line: usize, reason: &str) -> DumpError {
-        DumpError::new(line, format!("{reason}; run the file in MySQL and dump the result"))
+        DumpError::new(
+            line,
+            format!("{reason}; run the file in a database and dump the result"),
+        )
     }
 }
 
@@ -81,6 +85,10 @@ pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationRe
     if is_utf16(dump) {
         return Err(DumpError::new(1, "the file is UTF-16; save it as UTF-8").into());
     }
+    if postgresql::is_archive(dump) {
+        let reason = "the file is a `pg_dump` archive; convert it with `pg_restore --file nacos.sql FILE`";
+        return Err(DumpError::new(1, reason).into());
+    }
     let mut tables = NacosTables::parse(dump)?;
     let mut input = TransferInput::default();
     match target {
@@ -112,7 +120,7 @@ pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationRe
     if input.configs.is_empty() {
         let reason = message!(
             DumpEmpty,
-            "the SQL dump has no configs to import; it needs `INSERT INTO config_info` statements in MySQL syntax"
+            "the SQL dump has no configs to import; it needs rows of the table `config_info` from MySQL or PostgreSQL"
         );
         return Err(OperationError::invalid("archive", reason));
     }
@@ -122,8 +130,8 @@ pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationRe
 fn too_large() -> OperationError {
     let cause = message!(
         DumpTooLarge,
-        "a SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content; split it with \
-         `mysqldump --where`"
+        "a SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content; dump only the \
+         tables `config_info`, `tenant_info` and `config_tags_relation`, or split the dump"
     );
     OperationError::new(ProblemCode::PayloadTooLarge, cause)
 }

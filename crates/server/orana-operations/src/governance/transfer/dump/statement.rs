@@ -1,15 +1,15 @@
-//! Parses `CREATE TABLE`, `INSERT` and simple forms of `UPDATE`. Knows nothing about the tables of Nacos.
+//! Parses `CREATE TABLE`, `INSERT`, `COPY` and simple forms of `UPDATE`. Knows nothing about the tables of Nacos.
 //!
 //! It uses the building blocks of `sqlparser` rather than its syntax tree. Column types and table options then cannot
 //! fail an import, and no nesting of expressions in an uploaded file can overflow the stack.
 
-use sqlparser::dialect::MySqlDialect;
+use sqlparser::dialect::{MySqlDialect, PostgreSqlDialect};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token, Tokenizer};
 
 use super::DumpError;
-use super::script::{ScriptStatement, decode_hex, decode_string};
+use super::script::{Dialect, ScriptStatement, decode_hex, decode_string};
 
 /// An item of `CREATE TABLE` that starts with one of these is not a column.
 const CONSTRAINT_KEYWORDS: [Keyword; 8] = [
@@ -51,6 +51,9 @@ pub(super) enum StatementHead {
     Insert {
         table: String,
         on_duplicate: OnDuplicate,
+    },
+    Copy {
+        table: String,
     },
     Update {
         table: String,
@@ -96,9 +99,13 @@ impl<'a> StatementParser<'a> {
         }
         // The outline has no values, so nothing that is stored passes through this conversion.
         let outline = String::from_utf8_lossy(&source.outline);
-        let tokens = Tokenizer::new(&MySqlDialect {}, &outline).tokenize_with_location();
+        let dialect: &dyn sqlparser::dialect::Dialect = match source.dialect {
+            Dialect::MySql => &MySqlDialect {},
+            Dialect::PostgreSql => &PostgreSqlDialect {},
+        };
+        let tokens = Tokenizer::new(dialect, &outline).tokenize_with_location();
         let tokens = tokens.map_err(|error| DumpError::new(file_line(source, error.location.line), error.message))?;
-        let parser = Parser::new(&MySqlDialect {}).with_tokens_with_locations(tokens);
+        let parser = Parser::new(dialect).with_tokens_with_locations(tokens);
         Ok(StatementParser {
             source,
             parser,
@@ -128,9 +135,10 @@ impl<'a> StatementParser<'a> {
             "insert" if self.parser.parse_keyword(Keyword::IGNORE) => OnDuplicate::Ignore,
             "insert" => OnDuplicate::Fail,
             "replace" => OnDuplicate::Replace,
+            "copy" => return Ok(StatementHead::Copy { table: self.name()? }),
             "update" => return Ok(StatementHead::Update { table: self.name()? }),
             "delete" | "truncate" | "drop" => return Ok(StatementHead::Removal),
-            "alter" | "analyze" | "create" | "grant" | "lock" | "optimize" | "select" => {
+            "alter" | "analyze" | "comment" | "create" | "grant" | "lock" | "optimize" | "revoke" | "select" => {
                 return Ok(StatementHead::Other);
             }
             _ => {
@@ -143,9 +151,18 @@ impl<'a> StatementParser<'a> {
         Ok(StatementHead::Insert { table, on_duplicate })
     }
 
-    /// What qualified the most recent name, in lowercase: `nacos` for `nacos.config_info`.
-    pub(super) fn qualifier(&self) -> Option<&str> {
-        self.qualifier.as_deref()
+    /// Identifies the database of the most recent name, given the `current` one of the session. A qualifier, such as
+    /// `nacos` in `nacos.config_info`, is a database in MySQL, and a schema inside the current database in PostgreSQL.
+    pub(super) fn database(&self, current: Option<&str>) -> Option<String> {
+        let qualifier = self.qualifier.as_deref();
+        match self.source.dialect {
+            Dialect::MySql => qualifier.or(current).map(str::to_owned),
+            Dialect::PostgreSql => Some(format!(
+                "{}.{}",
+                current.unwrap_or_default(),
+                qualifier.unwrap_or("public")
+            )),
+        }
     }
 
     /// The column names of a `CREATE TABLE`, in lowercase.
@@ -167,10 +184,24 @@ impl<'a> StatementParser<'a> {
             Token::LParen => Some(self.list(Self::name)?),
             _ => None,
         };
+        // `pg_dump` writes `OVERRIDING SYSTEM VALUE` for a table with an identity column.
+        if matches!(self.peek(), Token::Word(word) if word.value.eq_ignore_ascii_case("overriding")) {
+            self.parser.advance_token();
+            let _ = self.parser.parse_keywords(&[Keyword::SYSTEM, Keyword::VALUE]);
+        }
         match self.parser.parse_one_of_keywords(&[Keyword::VALUES, Keyword::VALUE]) {
             Some(_) => Ok(columns),
             None => Err(self.expected("`VALUES`")),
         }
+    }
+
+    /// The column list of a `COPY`. Options are rejected, because they would change the format of the rows.
+    pub(super) fn copy_columns(&mut self) -> Result<Vec<String>, DumpError> {
+        let columns = self.list(Self::name)?;
+        if self.parser.parse_keywords(&[Keyword::FROM, Keyword::STDIN]) && *self.peek() == Token::EOF {
+            return Ok(columns);
+        }
+        Err(self.expected("`FROM stdin;`"))
     }
 
     pub(super) fn row(&mut self) -> Result<Vec<SqlValue>, DumpError> {
@@ -179,6 +210,10 @@ impl<'a> StatementParser<'a> {
 
     /// Consumes the comma after a row. Returns false at the end of the statement.
     pub(super) fn has_another_row(&mut self) -> Result<bool, DumpError> {
+        // `pg_dump` adds this on request. The rows of its dumps never conflict with each other.
+        let _ = self
+            .parser
+            .parse_keywords(&[Keyword::ON, Keyword::CONFLICT, Keyword::DO, Keyword::NOTHING]);
         if *self.peek() == Token::EOF {
             return Ok(false);
         }
@@ -257,9 +292,9 @@ impl<'a> StatementParser<'a> {
         }
         let literal = |index: &str| self.source.literals.get(index.parse::<usize>().ok()?).copied();
         let value = match self.peek() {
-            Token::SingleQuotedString(index) | Token::NationalStringLiteral(index) => {
-                literal(index).and_then(decode_string).map(SqlValue::Text)
-            }
+            Token::SingleQuotedString(index) | Token::NationalStringLiteral(index) => literal(index)
+                .and_then(|literal| decode_string(literal, self.source.dialect))
+                .map(SqlValue::Text),
             Token::HexStringLiteral(index) => literal(index).and_then(decode_hex).map(SqlValue::Binary),
             Token::Number(digits, _) => Some(SqlValue::Text(digits.clone().into_bytes())),
             Token::Word(word) if word.keyword == Keyword::NULL => Some(SqlValue::Text(Vec::new())),

@@ -6,6 +6,7 @@ use orana_catalog::NamespaceLabel;
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
 use super::DumpError;
+use super::postgresql::CopyRows;
 use super::script::{ScriptReader, ScriptStatement};
 use super::statement::{OnDuplicate, SqlValue, StatementHead, StatementParser};
 use super::update::ConfigUpdater;
@@ -70,7 +71,7 @@ struct TableReader {
     filled: BTreeSet<NacosTable>,
     row_count: usize,
     updater: ConfigUpdater,
-    /// From `USE`, in lowercase.
+    /// From `USE` or `\connect`, in lowercase.
     current_database: Option<String>,
     /// The database of the configs so far, if the script names it.
     config_database: Option<String>,
@@ -161,6 +162,11 @@ impl TableReader {
                     self.read_rows(table, on_duplicate, &mut parser)?;
                 }
             }
+            StatementHead::Copy { table } => {
+                if let (Some(table), Some(rows)) = (NacosTable::named(table.as_bytes()), statement.copy_rows) {
+                    self.copy_rows(table, rows, &mut parser)?;
+                }
+            }
             StatementHead::Other => {}
             // Dumps clear a table before they fill it.
             _ if mentioned.is_disjoint(&self.filled) => {}
@@ -184,8 +190,8 @@ impl TableReader {
         let has_word = |expected: &[u8]| statement.words().any(|word| word.eq_ignore_ascii_case(expected));
         let keyword = statement.words().next().unwrap_or_default().to_ascii_lowercase();
         match keyword.as_slice() {
-            b"set" if has_word(b"standard_conforming_strings") => {
-                let reason = "PostgreSQL dumps are not supported; export a ZIP file from the Nacos console instead";
+            b"set" if has_word(b"standard_conforming_strings") && !has_word(b"on") => {
+                let reason = "`standard_conforming_strings` must be `on`; change that setting and dump again";
                 Err(DumpError::new(statement.line, reason))
             }
             b"set" if has_word(b"sql_mode") && mentions_no_backslash_escapes(statement) => Err(DumpError::unsupported(
@@ -196,9 +202,9 @@ impl TableReader {
                 statement.line,
                 "`ROLLBACK` may discard rows that the file has inserted",
             )),
-            b"use" => {
+            b"use" | b"connect" => {
                 let outline = String::from_utf8_lossy(&statement.outline).replace('`', " ");
-                self.current_database = outline.split_whitespace().nth(1).map(str::to_lowercase);
+                self.current_database = outline.split_whitespace().last().map(str::to_lowercase);
                 Ok(())
             }
             _ => Ok(()),
@@ -207,15 +213,23 @@ impl TableReader {
 
     /// Keeps the configs of two Nacos installations from being merged. `parser` has just read the table name.
     fn check_database(&mut self, parser: &StatementParser<'_>) -> Result<(), DumpError> {
-        let Some(database) = parser.qualifier().or(self.current_database.as_deref()) else {
+        let Some(database) = parser.database(self.current_database.as_deref()) else {
             return Ok(());
         };
-        let first = self.config_database.get_or_insert_with(|| database.to_owned());
-        if first.as_str() != database {
+        if *self.config_database.get_or_insert_with(|| database.clone()) != database {
             let reason = "the file has configs from more than one database; dump each database separately";
             return Err(DumpError::new(parser.line(), reason));
         }
         Ok(())
+    }
+
+    /// `parser` has just read the name of a table that gets rows.
+    fn start_filling(&mut self, table: NacosTable, parser: &StatementParser<'_>) -> Result<(), DumpError> {
+        self.filled.insert(table);
+        match table {
+            NacosTable::Configs => self.check_database(parser),
+            NacosTable::Tenants | NacosTable::Tags => Ok(()),
+        }
     }
 
     fn read_rows(
@@ -224,35 +238,53 @@ impl TableReader {
         on_duplicate: OnDuplicate,
         parser: &mut StatementParser<'_>,
     ) -> Result<(), DumpError> {
-        if table == NacosTable::Configs {
-            self.check_database(parser)?;
-        }
-        self.filled.insert(table);
-        let mut listed = parser.insert_columns()?;
+        self.start_filling(table, parser)?;
+        let listed = parser.insert_columns()?;
+        let mut columns = listed.or_else(|| self.declared_columns.get(&table).cloned());
         loop {
             let line = parser.line();
             let values = parser.row()?;
-            let columns: &[String] = match self.declared_columns.get(&table) {
-                Some(declared) if listed.is_none() => declared,
-                _ => listed.get_or_insert_with(|| table.standard_columns(values.len())),
-            };
-            if values.len() != columns.len() {
-                let reason = format!("the row has {} values for {} columns", values.len(), columns.len());
-                return Err(DumpError::new(line, reason));
-            }
-            self.row_count += 1;
-            if self.row_count > MAX_ROWS {
-                return Err(DumpError::new(
-                    line,
-                    format!("more than {MAX_ROWS} rows; split the dump"),
-                ));
-            }
-            self.tables
-                .insert(table, &NamedRow { line, columns, values }, on_duplicate)?;
+            let columns = columns.get_or_insert_with(|| table.standard_columns(values.len()));
+            self.add_row(table, &NamedRow { line, columns, values }, on_duplicate)?;
             if !parser.has_another_row()? {
                 return Ok(());
             }
         }
+    }
+
+    fn copy_rows(
+        &mut self,
+        table: NacosTable,
+        rows: CopyRows<'_>,
+        parser: &mut StatementParser<'_>,
+    ) -> Result<(), DumpError> {
+        self.start_filling(table, parser)?;
+        let columns = &parser.copy_columns()?;
+        for (line, values) in rows.iter() {
+            // One surplus value is enough to reject a line of millions of tabs.
+            let values = values.take(columns.len() + 1).map(SqlValue::Text).collect();
+            self.add_row(table, &NamedRow { line, columns, values }, OnDuplicate::Fail)?;
+        }
+        Ok(())
+    }
+
+    fn add_row(&mut self, table: NacosTable, row: &NamedRow<'_>, on_duplicate: OnDuplicate) -> Result<(), DumpError> {
+        if row.values.len() != row.columns.len() {
+            let reason = format!(
+                "the row has {} values for {} columns",
+                row.values.len(),
+                row.columns.len()
+            );
+            return Err(DumpError::new(row.line, reason));
+        }
+        self.row_count += 1;
+        if self.row_count > MAX_ROWS {
+            return Err(DumpError::new(
+                row.line,
+                format!("more than {MAX_ROWS} rows; split the dump"),
+            ));
+        }
+        self.tables.insert(table, row, on_duplicate)
     }
 }
 

@@ -83,6 +83,82 @@ fn a_corrupt_dump_never_panics_and_a_truncated_one_never_yields_partial_content(
     }
 }
 
+/// One database, as `pg_dump` 15 writes it by default, with `--column-inserts --clean --create --if-exists`, and with
+/// `--data-only --disable-triggers --rows-per-insert=10 --on-conflict-do-nothing --quote-all-identifiers`.
+const PG_DUMPS: [&str; 3] = [
+    include_str!("samples/pg_dump.sql"),
+    include_str!("samples/pg_dump_column_inserts.sql"),
+    include_str!("samples/pg_dump_inserts.sql"),
+];
+
+#[test]
+fn every_format_of_pg_dump_yields_the_same_tables() {
+    let from_windows = PG_DUMPS[0].replace('\n', "\r\n");
+    for script in PG_DUMPS.into_iter().chain([from_windows.as_str()]) {
+        assert_eq!(ids(script, None), ["public/G/b", "dev/G/a.yml"]);
+        let mut tables = NacosTables::parse(script.as_bytes()).unwrap();
+        let (key, row) = tables.configs.pop_last().unwrap();
+        let content = "# it's \"你好\";\n\tdir: C:\\new\\\n\\.\n\\N $$ -- \\";
+        assert_eq!(str::from_utf8(&row.content), Ok(content));
+        assert_eq!(row.format.as_deref(), Some("yaml"));
+        assert_eq!(row.encrypted_data_key.as_deref(), Some(""));
+        assert_eq!(tables.tags[&key], ["core"]);
+        assert_eq!(tables.tenants["dev"].label.name, "Development");
+    }
+}
+
+#[test]
+fn a_truncated_pg_dump_never_yields_partial_content() {
+    for script in PG_DUMPS {
+        for position in (0..script.len()).step_by(13) {
+            let truncated = NacosTables::parse(&script.as_bytes()[..position]).unwrap_or_default();
+            for row in truncated.configs.values() {
+                assert!(row.content == b"b" || row.content.ends_with(br"-- \"));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_dialect_decides_whether_a_backslash_is_an_escape() {
+    for (start, expected) in [
+        (r#"INSERT INTO "public"."config_info""#, r"a\nb"),
+        ("INSERT INTO public.config_info", r"a\nb"),
+        ("SET standard_conforming_strings = on; INSERT INTO config_info", r"a\nb"),
+        ("INSERT INTO config_info", "a\nb"),
+        (
+            "INSERT INTO notes VALUES ('\nCOPY a;'); INSERT INTO config_info",
+            "a\nb",
+        ),
+    ] {
+        let script = format!(r"{start} (group_id, data_id, content) VALUES ('G', 'a', 'a\nb');");
+        assert_eq!(only_content(script), expected.as_bytes(), "{start}");
+    }
+}
+
+#[test]
+fn a_postgresql_file_that_cannot_be_imported_says_why() {
+    let copy = "COPY public.config_info (group_id, data_id, content) FROM stdin;\nG\ta\tb\n";
+    for (script, reason) in [
+        ("PGDMP config_info".to_owned(), "pg_restore"),
+        (
+            format!("{copy}\\.\n{copy}G\tb\n\\."),
+            "line 5 of the SQL dump: duplicate",
+        ),
+        (
+            format!("{copy}G\tb\n\\."),
+            "line 3 of the SQL dump: the row has 2 values",
+        ),
+        (
+            format!("\\connect a\n{copy}\\.\n\\connect b\n{copy}\\."),
+            "more than one database",
+        ),
+    ] {
+        let error = error_of(script);
+        assert!(error.contains(reason), "{error}");
+    }
+}
+
 #[test]
 fn literals_are_decoded_as_in_mysql() {
     for (literal, expected) in [
@@ -146,7 +222,13 @@ fn an_error_names_its_line() {
             ";UPDATE config_info SET tenant_id='x' WHERE data_id='a';",
             "can only set",
         ),
-        (";SET standard_conforming_strings = on;", "PostgreSQL"),
+        (";SET standard_conforming_strings = off;", "must be `on`"),
+        (";COPY config_info (data_id) FROM stdin;\na\n", "file is complete"),
+        (";COPY config_info (data_id) FROM stdin CSV;\n\\.", "`FROM stdin;`"),
+        (
+            r#";INSERT INTO "config_info" (group_id,data_id,content) VALUES (1,2,E'\'');"#,
+            "is an expression",
+        ),
         (
             ";SET @@SESSION.SQL_MODE = 'ANSI,no_backslash_escapes';",
             "NO_BACKSLASH_ESCAPES",
