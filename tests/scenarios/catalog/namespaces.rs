@@ -180,3 +180,57 @@ fn commands_and_pages_find_a_service_with_separators_in_its_name() {
         Ok(())
     });
 }
+
+const STRAY_POD: &str = "/nacos/v1/ns/instance?namespaceId=prod&serviceName=cart&ip=10.0.0.9&port=80";
+
+#[tier(basic)]
+fn a_client_that_sends_a_name_as_an_id_redirects_no_write_and_is_a_problem() {
+    with_api_for_all("namespaces-stray", |api| {
+        api.expect(201, "POST /v1/namespaces", json!({"id": "0b6f", "name": "prod"}))?;
+        api.expect(200, &format!("POST {STRAY_POD}"), "")?;
+        api.expect(
+            200,
+            "POST /nacos/v1/cs/configs?tenant=prod&group=G&dataId=left&content=a",
+            "",
+        )?;
+
+        for command in ["config delete G/left -n prod", "auth can-i operate -n prod"] {
+            let error = api.command(command).err().map(|error| error.to_string());
+            let error = error.unwrap_or_default();
+            ensure!(
+                error.contains("`id:0b6f`") && error.contains("`id:prod`"),
+                "{command}: {error}"
+            );
+        }
+        let refused = api
+            .with("If-None-Match: *")
+            .expect(409, "PUT /v1/configs/prod/G/a", "text")?;
+        ensure_fields(&refused, json!({"cause": {"code": "namespace-stray"}}))?;
+        let problem = json!({"kind": "stray_namespace", "subject": "prod", "reason": "0b6f"});
+        ensure_fields(&api.get("overview?namespace=0b6f")?["problems"][0], problem)?;
+        let page = api.expect(200, "GET /?namespace=0b6f", "")?.to_string();
+        ensure!(page.contains("Name used as namespace ID"), "{page}");
+
+        ensure!(api.command("instance list -n id:prod")?.contains("10.0.0.9:80"));
+        api.command("config delete G/left -n id:prod")?;
+        api.command("namespace update 0b6f --name live")?;
+        ensure!(!api.command("problems")?.contains("stray_namespace"));
+        api.command("instance list -n prod").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_team_whose_id_is_the_name_of_a_hidden_namespace_notices_nothing() {
+    with_api("namespaces-stray-scopes", |root| {
+        root.expect(201, "POST /v1/namespaces", json!({"id": "0b6f", "name": "prod"}))?;
+        let account = json!({"name": "team", "role": "operator", "scopes": ["namespace:prod"]});
+        let team = root.with_bearer(&root.expect(201, "POST /v1/service-accounts", account)?["token"]);
+        team.expect(200, &format!("POST {STRAY_POD}"), "")?;
+
+        team.with("If-None-Match: *")
+            .expect(201, "PUT /v1/configs/prod/G/a", "text")?;
+        ensure!(!team.get("overview")?.to_string().contains("0b6f"));
+        ensure!(root.get("overview")?.to_string().contains("stray_namespace"));
+        Ok(())
+    });
+}

@@ -11,6 +11,9 @@ use crate::terminal::print;
 /// The id of the namespace that always exists.
 pub(crate) const PUBLIC: &str = "public";
 
+/// Marks an ID that is also the name of another namespace. An ID cannot contain a colon.
+const ID_PREFIX: &str = "id:";
+
 /// The option `-n`. Subcommands inherit it.
 #[derive(Args, Default)]
 pub(crate) struct NamespaceArgs {
@@ -99,8 +102,13 @@ impl NamespaceArgs {
         let Some(in_name) = &service.namespace else {
             return self.or_default(server);
         };
+        let given = self.resolve(server)?;
+        // `-n id:ID` settles what the same word means in the service's ID.
+        if given.as_ref() == Some(in_name) {
+            return Ok(in_name.clone());
+        }
         let in_name = namespace_id(server, in_name)?;
-        match self.resolve(server)? {
+        match given {
             Some(given) if given != in_name => {
                 let message = format!("`-n` selects namespace `{given}`, but the service is in `{in_name}`");
                 Err(CommandError::new(FailureKind::Usage, message))
@@ -149,24 +157,39 @@ pub(crate) fn namespace_id(server: &impl AsRef<ServerArgs>, name: &str) -> Resul
     find_namespace(&list.namespaces, name).map(str::to_owned)
 }
 
-/// An id wins against a name.
+/// The only namespace with `name` as its ID or its name. Neither takes precedence: any client can make an ID exist by
+/// using it, and an operator can give a name that someone else's scripts use as an ID.
 pub(crate) fn find_namespace<'a>(namespaces: &'a [Namespace], name: &str) -> Result<&'a str, CommandError> {
-    if let Some(namespace) = namespaces.iter().find(|namespace| namespace.id == name) {
-        return Ok(&namespace.id);
-    }
-    let mut named = namespaces.iter().filter(|namespace| namespace.name == name);
-    match (named.next(), named.next()) {
-        (Some(only), None) => Ok(&only.id),
-        (Some(first), Some(second)) => {
-            let message = format!("`{name}` is the name of `{}` and `{}`; use an id", first.id, second.id);
-            Err(CommandError::new(FailureKind::Usage, message))
-        }
-        (None, _) => {
+    let is_meant = |namespace: &&Namespace| match name.strip_prefix(ID_PREFIX) {
+        Some(id) => namespace.id == id,
+        None => namespace.is_called(name),
+    };
+    match Vec::from_iter(namespaces.iter().filter(is_meant)).as_slice() {
+        [only] => Ok(&only.id),
+        [] => {
             let known: Vec<_> = namespaces.iter().map(describe).collect();
             let message = format!("there is no namespace `{name}`; the server has {}", known.join(", "));
             Err(CommandError::new(FailureKind::NotFound, message))
         }
+        several => {
+            let choice = |one: &&Namespace| {
+                let matching = if one.id == name {
+                    "with that ID"
+                } else {
+                    "with that name"
+                };
+                format!("`{}` for the one {matching}", exact_id(&one.id))
+            };
+            let choices = Vec::from_iter(several.iter().map(choice)).join(", or ");
+            let message = format!("the namespace `{name}` is ambiguous; write {choices}");
+            Err(CommandError::new(FailureKind::Usage, message))
+        }
     }
+}
+
+/// Spells an ID so that [`find_namespace`] does not take it for a name.
+pub(crate) fn exact_id(id: &str) -> String {
+    format!("{ID_PREFIX}{id}")
 }
 
 fn describe(Namespace { id, name, .. }: &Namespace) -> String {
@@ -190,7 +213,10 @@ mod tests {
             ..Namespace::default()
         });
         for (name, expected) in [
-            ("dev", Some("dev")),
+            ("dev", None),
+            ("id:dev", Some("dev")),
+            ("id:test", None),
+            ("public", Some("public")),
             ("开发环境", Some("dev")),
             ("test", None),
             ("prod", None),

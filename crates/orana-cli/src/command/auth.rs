@@ -65,7 +65,10 @@ impl AuthCommand {
         };
         let namespace = match args.namespace {
             // The namespaces that an account cannot see are the ones it asks about most.
-            Some(name) => namespace_id(client, &name).unwrap_or(name),
+            Some(name) => match namespace_id(client, &name) {
+                Err(ambiguous @ CommandError::Message(FailureKind::Usage, _)) => return Err(ambiguous),
+                found => found.unwrap_or(name),
+            },
             None => client.as_ref().default_namespace()?,
         };
         let subject = args.resource.as_deref().unwrap_or("everything");

@@ -230,6 +230,7 @@ pub enum MessageCode {
     NamespaceLabel,
     NamespaceNameTaken,
     NamespaceNotEmpty,
+    NamespaceStray,
     NoDubboInterface,
     NoFollower,
     NoProviderToCall,

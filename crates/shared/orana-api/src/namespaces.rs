@@ -4,6 +4,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::services::Namespace;
 
+impl Namespace {
+    /// Whether a person who writes `word` may mean this namespace, because that is its ID or its name.
+    pub fn is_called(&self, word: &str) -> bool {
+        self.id == word || self.name == word
+    }
+}
+
 /// Creates a namespace.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

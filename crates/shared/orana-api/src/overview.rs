@@ -149,6 +149,9 @@ pub enum OpenProblemKind {
     ClientReconnecting,
     /// Clients on `count` different hosts have registered the same address.
     AddressConflict,
+    /// Clients send the name of a namespace in place of its ID, which puts them into a separate namespace. The subject is
+    /// that name, and `reason` is the ID that they should send.
+    StrayNamespace,
     /// The staged rollout of a `config` is paused, for a `cause`.
     RolloutPaused,
     /// The staged rollout of a `config` was rolled back in the past hour, and the config has not changed since.

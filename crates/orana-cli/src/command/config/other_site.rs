@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::name::{ConfigScope, NameArgs, is_rule_key};
 use super::transfer::{failure, print_skipped};
-use crate::args::namespace_args::namespace_id;
+use crate::args::namespace_args::{exact_id, namespace_id};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
@@ -132,7 +132,7 @@ fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Contents, Command
 impl OtherSite<'_> {
     fn connect(&self, client: &OperatorArgs, namespace: &str) -> Result<(OperatorArgs, String), CommandError> {
         let other = client.of_context(self.context);
-        let namespace = namespace_id(&other, self.namespace.unwrap_or(namespace))?;
+        let namespace = namespace_id(&other, self.namespace.unwrap_or(&exact_id(namespace)))?;
         Ok((other, namespace))
     }
 

@@ -15,7 +15,7 @@ use orana_server::{read_config_directory, read_flat_directory, read_import_file}
 use orana_wire::nacos::archive;
 
 use super::other_site::{check_complete, in_group};
-use crate::args::namespace_args::{PUBLIC, namespace_id};
+use crate::args::namespace_args::{PUBLIC, exact_id, namespace_id};
 use crate::args::operator_args::OperatorArgs;
 use crate::command::change::changed_namespaces;
 use crate::failure::{CommandError, FailureKind};
@@ -242,7 +242,7 @@ impl CloneArgs {
         namespace: String,
         target: &OperatorArgs,
     ) -> Result<(), CommandError> {
-        let to = namespace_id(target, self.to.as_deref().unwrap_or(&namespace))?;
+        let to = namespace_id(target, self.to.as_deref().unwrap_or(&exact_id(&namespace)))?;
         let origin = source.as_ref().target()?.origin();
         let default_reason = format!("cloned from `{namespace}` at {origin}");
         let mut exported = source.send(&ExportConfigs {

@@ -90,6 +90,9 @@ problem-action-client-reconnecting = View timeline
 problem-address-conflict = Address conflict
 problem-cause-address-conflict = Clients on { $count } hosts register this address: { $reason }. Set the IP address that each one registers.
 problem-action-address-conflict = View clients
+problem-stray-namespace = Name used as namespace ID
+problem-cause-stray-namespace = Clients send this name in place of the ID, which puts them into a separate namespace. Set their namespace to { $reason }.
+problem-action-stray-namespace = View their services
 
 ## Mutes and retired services
 

@@ -3,6 +3,7 @@
 message-namespace-id = A namespace ID can contain up to { $limit } letters, digits, hyphens and underscores.
 message-namespace-label = Enter one line of at most { $limit } characters.
 message-namespace-name-taken = Another namespace is called { $name }.
+message-namespace-stray = { $namespace } is the name of the namespace { $meant }, and also the ID of one that exists only because clients use it. Write to { $meant }, or rename that namespace if you mean the other one.
 message-namespace-exists = The namespace { $namespace } already exists.
 message-namespace-default = { $namespace } is the namespace of all clients that do not specify one, so it cannot be deleted.
 message-namespace-not-empty = Only an empty namespace can be deleted, and { $namespace } is in use (services: { $services }, configurations: { $configs }).

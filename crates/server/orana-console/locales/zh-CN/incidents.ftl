@@ -78,6 +78,9 @@ problem-action-client-reconnecting = 查看时间线
 problem-address-conflict = 地址冲突
 problem-cause-address-conflict = { $count } 台主机上的客户端注册了同一地址：{ $reason }。请为每个客户端指定注册的 IP 地址。
 problem-action-address-conflict = 查看客户端
+problem-stray-namespace = 名称被用作命名空间 ID
+problem-cause-stray-namespace = 有客户端把该名称当作 ID 使用，因而进入了另一个命名空间。请把它们的命名空间改为 { $reason }。
+problem-action-stray-namespace = 查看这些服务
 
 ## Mutes and retired services
 

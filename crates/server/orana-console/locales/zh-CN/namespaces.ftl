@@ -3,6 +3,7 @@
 message-namespace-id = 命名空间 ID 最多 { $limit } 个字符，只能包含字母、数字、连字符和下划线。
 message-namespace-label = 请输入一行文字，最多 { $limit } 个字符。
 message-namespace-name-taken = 已有其他命名空间名为 { $name }。
+message-namespace-stray = { $namespace } 既是命名空间 { $meant } 的名称，又是另一个仅因客户端使用而存在的命名空间的 ID。请写入 { $meant }；如果确实要写入后者，请先重命名 { $meant }。
 message-namespace-exists = 命名空间 { $namespace } 已存在。
 message-namespace-default = 未指定命名空间的客户端都使用 { $namespace }，因此不能删除。
 message-namespace-not-empty = 只能删除空的命名空间，而 { $namespace } 还有 { $services } 个服务和 { $configs } 个配置。

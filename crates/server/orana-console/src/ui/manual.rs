@@ -63,6 +63,7 @@ fn page_of(kind: Kind) -> &'static str {
         Kind::SiteLinkDown => "operate/sites.md",
         Kind::RemoteOnly => "operate/site-failover.md",
         Kind::Blocked | Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "guides/governance.md",
+        Kind::StrayNamespace => "guides/namespaces.md",
         Kind::Drained => "guides/deployments.md",
         Kind::CanaryRelease => "guides/canary-releases.md",
         Kind::RolloutPaused | Kind::RolloutRolledBack => "guides/rollouts.md",

@@ -23,7 +23,7 @@ struct BadgeTemplate {
 
 /// Nacos' API accepts a name that is the id or the name of another namespace. The id then tells them apart.
 fn distinct_name(Namespace { id, name, .. }: &Namespace, all: &[Namespace]) -> String {
-    let clashes = |other: &Namespace| other.id != *id && (other.id == *name || other.name == *name);
+    let clashes = |other: &Namespace| other.id != *id && other.is_called(name);
     if name != id && all.iter().any(clashes) {
         format!("{name} ({id})")
     } else {

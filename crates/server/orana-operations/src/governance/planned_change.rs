@@ -1,6 +1,7 @@
 //! The path that every config change by an operator takes: syntax check, permission check, dry run, and one audited
 //! command.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -21,7 +22,7 @@ use super::key_changes::{KeyChanges, compare_keys};
 use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, governs, legacy_rules, unknown_methods, validation};
 use crate::expiry::Timer;
-use crate::inventory::{hidden_application_caution, services_in};
+use crate::inventory::{check_not_stray, hidden_application_caution, services_in};
 use crate::masking::{check_masks, sees_config_secrets};
 use crate::{OperationError, OperationResult, Operations};
 
@@ -246,6 +247,13 @@ impl Operations {
         }
         for write in &change.writes {
             snapshot.check_config(caller, &write.id, Access::Write)?;
+        }
+        let created = change
+            .writes
+            .iter()
+            .filter(|write| write.before.is_none() && write.after.is_some());
+        for namespace in BTreeSet::from_iter(created.map(|write| &write.id.namespace)) {
+            check_not_stray(&snapshot, caller, namespace)?;
         }
         change.validate()?;
         change.report_canary_releases(snapshot.state())?;

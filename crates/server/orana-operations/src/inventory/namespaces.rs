@@ -2,6 +2,9 @@
 //!
 //! A namespace exists if it was created, or while it has services or configurations. Applications may use any.
 //! Operators may not, because a misspelled name would show an empty list or write where no client reads.
+//!
+//! A namespace is *stray* if nobody created it and its ID is the name of another one. Clients make it by sending that
+//! name in place of the ID.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,6 +12,7 @@ use std::sync::Arc;
 use orana_access::{Caller, Role, random_text};
 use orana_api::message;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
+use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
@@ -122,6 +126,53 @@ fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> Operati
         described.push(row);
     }
     Ok(described)
+}
+
+/// The namespaces that a client probably means if it sends `id`, which nobody has created.
+fn meant_by<'n>(id: &'n str, visible: &'n [api::Namespace]) -> impl Iterator<Item = &'n api::Namespace> {
+    visible
+        .iter()
+        .filter(move |other| other.id != id && other.is_called(id))
+}
+
+/// A problem for each namespace whose name is the ID of a stray one, if the caller sees both. Blocks.
+#[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
+pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> OperationResult<Vec<OpenProblem>> {
+    let visible = describe_all(snapshot, caller, true)?;
+    let mut problems = Vec::new();
+    for used in visible
+        .iter()
+        .filter(|one| !Namespace::is_permanent(snapshot.state(), &one.id))
+    {
+        problems.extend(meant_by(&used.id, &visible).map(|meant| OpenProblem {
+            namespaces: vec![meant.id.clone()],
+            reason: Some(meant.id.clone()),
+            ..OpenProblem::new(OpenProblemKind::StrayNamespace, &used.id)
+        }));
+    }
+    Ok(problems)
+}
+
+/// Rejects a stray namespace as the place for a new config. The request would have failed before a client made the
+/// namespace exist, and the applications that the operator has in mind do not read there.
+#[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
+pub(crate) fn check_not_stray(snapshot: &Snapshot, caller: &Caller, id: &str) -> OperationResult<()> {
+    if Namespace::is_permanent(snapshot.state(), id) {
+        return Ok(());
+    }
+    let visible = describe_all(snapshot, caller, true)?;
+    // An import of a SQL dump also writes to namespaces that do not exist yet.
+    let exists = visible.iter().any(|namespace| namespace.id == id);
+    match meant_by(id, &visible).next().filter(|_| exists) {
+        None => Ok(()),
+        Some(meant) => Err(OperationError::conflict(message!(
+            NamespaceStray,
+            "`{namespace}` is the name of the namespace `{meant}`, and also the ID of one that exists only because clients \
+             use it; write to `{meant}`, or rename that namespace if you mean the other one",
+            namespace = id,
+            meant = meant.id
+        ))),
+    }
 }
 
 impl Operations {

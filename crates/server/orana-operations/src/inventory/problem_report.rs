@@ -13,6 +13,7 @@ use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::{AccountId, InstanceEvent, State};
 
+use super::namespaces::stray_namespace_problems;
 use super::problems::{
     CRASH_PERIOD, MAX_PROBLEMS_OF_A_KIND, ProblemAccounts, ProblemSources, RECENT_PERIOD, REJECTION_PERIOD,
     complete_problems, crashed_service_ids, find_problems, is_of_application, join_losses, provider_account,
@@ -228,6 +229,7 @@ impl Operations {
                 |rule| rule.author(&snapshot, &caller).as_deref().map(AccountId::new),
             );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
+            of_clients.extend(stray_namespace_problems(&snapshot, &caller)?);
             let is_in_namespace = |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == [name]);
             of_clients.retain(is_in_namespace);
             let mut awaited = Vec::from_iter(survey.iter().flat_map(|survey| survey.of_removed_services()));

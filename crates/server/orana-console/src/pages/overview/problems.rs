@@ -213,6 +213,7 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::ClientRejected
         | Kind::ClientReconnecting
         | Kind::AddressConflict
+        | Kind::StrayNamespace
         | Kind::SiteLinkDown => false,
     }
 }
@@ -322,6 +323,7 @@ fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
         (Kind::InstancesLost, _) => request.link("/events").with("problems", true),
         (Kind::ClientReconnecting, _) => request.link("/events").with("q", subject),
         (Kind::ClientRejected, _) => request.link("/changes").with("scope", "all").with("q", subject),
+        (Kind::StrayNamespace, _) => Link::new("/services").in_namespace(subject),
         (Kind::AddressConflict, _) => request.link("/clients").with("q", subject),
         (Kind::UnresolvedSubscription | Kind::ConfigNotFound | Kind::StaleClient, _) => problem
             .clients

@@ -59,7 +59,7 @@ pub(super) struct ProblemSources<'a> {
     /// The latest removals from the services in `crashes`.
     pub(super) removals: Vec<EventEntry>,
     pub(super) member_events: Vec<MemberEvent>,
-    /// Those that a survey of the clients has found.
+    /// Those that a survey of the clients has found, and stray namespaces.
     pub(super) of_clients: Vec<OpenProblem>,
     /// Those of the removed services for which the survey has found subscribers.
     pub(super) awaited: Vec<OpenProblem>,

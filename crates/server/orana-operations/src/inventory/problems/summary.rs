@@ -60,6 +60,10 @@ fn statement(problem: &OpenProblem) -> String {
         Kind::ClientReconnecting => format!(
             "{subject} has lost its registration {count} times in ten minutes; check for restarts, pauses and proxy timeouts"
         ),
+        Kind::StrayNamespace => format!(
+            "clients use the namespace name {subject} as an ID, which puts them into a separate namespace; set their \
+             namespace to {reason}; `orana instance list -n id:{subject}` shows them"
+        ),
         Kind::AddressConflict => {
             format!("clients on several hosts register {subject}: {reason}; set the IP address that each one registers")
         }
