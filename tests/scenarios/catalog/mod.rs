@@ -7,4 +7,5 @@ mod deregistration;
 mod instances;
 mod namespaces;
 mod project_imports;
+mod revisions;
 mod transfers;

@@ -4,6 +4,7 @@ mod canary;
 mod export;
 mod name;
 mod other_site;
+mod prune;
 mod read;
 mod staged;
 mod transfer;
@@ -46,6 +47,8 @@ enum ConfigAction {
     Export(export::ExportArgs),
     /// Copy configs to another namespace, group or site as a single change
     Clone(transfer::CloneArgs),
+    /// Delete the Dubbo metadata revisions that no instance uses, except the newest one of each application
+    Prune(prune::PruneArgs),
 }
 
 /// What can be done with one configuration or rule.
@@ -114,6 +117,7 @@ impl ConfigCommand {
             }
             ConfigAction::Export(arguments) => arguments.run(client, or_default(namespace)?),
             ConfigAction::Clone(arguments) => arguments.run(client, or_default(namespace)?),
+            ConfigAction::Prune(arguments) => arguments.run(client, &or_default(namespace)?),
             ConfigAction::Text(action) => action.run(&scope(namespace)),
             ConfigAction::Canary(action) => action.run(&scope(namespace)),
         }

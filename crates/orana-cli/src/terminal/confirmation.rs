@@ -18,6 +18,7 @@ const RISKY_WARNINGS: &[MessageCode] = &[
     MessageCode::EndsCanaryRelease,
     MessageCode::AddsMask,
     MessageCode::NotUtf8,
+    MessageCode::RevisionInUse,
     MessageCode::RolloutNothingToStage,
 ];
 

@@ -77,7 +77,10 @@ impl Namespace {
         let released = ConfigId::with_canary_release(state, None);
         let has_configs = |namespace: &&str| {
             let mut groups = state.record_names(Area::Configs, &[namespace]);
-            groups.any(|group| state.records(Area::Configs, &[namespace, group]).next().is_some())
+            groups.any(|group| {
+                let mut records = state.records(Area::Configs, &[namespace, group]);
+                records.any(|record| !ConfigId::from_stored(namespace, group, record.name).is_revision_record(state))
+            })
         };
         let of_configs = state.record_names(Area::Configs, &[]).filter(has_configs);
         let used = counts

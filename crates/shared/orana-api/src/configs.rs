@@ -407,7 +407,11 @@ pub struct DeleteConfigs {
     /// Their namespace.
     pub namespace: String,
     /// From 1 to 1,000 names, as `GROUP/DATA_ID`.
+    #[serde(default)]
     pub configs: Vec<String>,
+    /// In place of `configs`, selects the Dubbo metadata revisions that no instance uses and that were published at least
+    /// this long ago. Each application keeps its newest one. Repeat the request until it deletes nothing.
+    pub unused_revisions_older_than: Option<TimeSpan>,
     /// Only shows the effect.
     #[serde(default)]
     pub dry_run: bool,

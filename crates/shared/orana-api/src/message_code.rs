@@ -180,6 +180,7 @@ pub enum MessageCode {
     NearRegisterMode,
     NearVersion,
     ProblemNotMuted,
+    RevisionInUse,
     RolloutAborted,
     RolloutBlocked,
     RolloutBothFailing,

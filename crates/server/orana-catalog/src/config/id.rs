@@ -87,7 +87,7 @@ impl ConfigId {
         ConfigId::new(&NamespaceId::parse(&name.namespace)?, &name.group, &name.data_id)
     }
 
-    fn from_stored(namespace: &str, group: &str, data_id: &str) -> ConfigId {
+    pub(crate) fn from_stored(namespace: &str, group: &str, data_id: &str) -> ConfigId {
         ConfigId::of_names(&NamespaceId::from_stored(namespace), group, data_id)
     }
 
@@ -190,7 +190,7 @@ impl ConfigId {
 
     /// Dubbo's revisions are hashes.
     pub fn may_be_metadata_document(&self) -> bool {
-        self.group.bytes().all(|byte| byte.is_ascii_hexdigit())
+        is_hash(&self.group)
     }
 
     pub(crate) fn record_names(&self) -> [&str; 3] {
@@ -294,9 +294,11 @@ impl ConfigId {
             .unwrap_or(PUBLIC_NAMESPACE)
     }
 
-    /// The sorted IDs of the configs in one or all namespaces, except generated ones. No content is read.
+    /// The sorted IDs of the configs in one or all namespaces, except [`ConfigId::generated`] ones.
     pub fn all(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
-        ConfigId::select(state, namespace, &|_| true, &|_| true)
+        let mut ids = ConfigId::select(state, namespace, &|_| true, &|_| true);
+        ids.retain(|id| id.namespace.is_public() || !id.is_revision_record(state));
+        ids
     }
 
     /// The rules of all namespaces, sorted. Only the groups that can contain rules are searched.
@@ -369,18 +371,27 @@ impl ConfigId {
         ids
     }
 
-    /// The deleted configs whose content is still in the history, sorted.
+    /// The deleted configs whose content is still in the history, sorted. Metadata revisions are left out.
     pub fn deleted(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
         let ids = state.deleted_configs().filter_map(|(path, _)| ConfigId::of_path(path));
         let wanted = ids.filter(|id| namespace.is_none_or(|wanted| *id.namespace == *wanted));
+        let wanted = wanted.filter(|id| !id.was_revision(state));
         wanted.collect::<BTreeSet<_>>().into_iter().collect()
     }
 
-    /// The mappings and metadata documents in the tree. Dubbo applications write them, and Nacos clients list
-    /// them as configurations.
-    pub fn generated(state: &State) -> Vec<ConfigId> {
-        let mut ids = ConfigId::mappings(state);
-        ids.retain(|id| id.namespace.is_public());
+    /// The metadata revisions in one or all namespaces, and the mappings in the tree. Dubbo applications write them,
+    /// and Nacos clients list them as configurations.
+    pub fn generated(state: &State, namespace: Option<&str>) -> Vec<ConfigId> {
+        let mut ids = ConfigId::select(state, namespace, &is_hash, &|_| true);
+        ids.retain(|id| !id.namespace.is_public() && id.is_revision_record(state));
+        if namespace.is_some_and(|namespace| namespace != PUBLIC_NAMESPACE) {
+            return ids;
+        }
+        ids.extend(
+            ConfigId::mappings(state)
+                .into_iter()
+                .filter(|id| id.namespace.is_public()),
+        );
         for data_id in child_names(state, METADATA_ROOT) {
             let revisions = names_with_content(state, &format!("{METADATA_ROOT}/{data_id}"));
             let found = revisions
@@ -421,6 +432,10 @@ impl fmt::Display for ConfigId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}/{}", self.namespace, self.group, self.data_id)
     }
+}
+
+fn is_hash(group: &str) -> bool {
+    group.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn child_names(state: &State, path: &str) -> Vec<String> {

@@ -16,6 +16,7 @@ mod history;
 mod id;
 mod patch;
 mod plan;
+mod revisions;
 mod site_documents;
 mod stored;
 #[cfg(test)]

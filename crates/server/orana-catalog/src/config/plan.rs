@@ -68,6 +68,8 @@ pub struct ConfigPlan {
     pub change: AuditedChange,
     /// False if the plan only writes tree nodes that Dubbo generates.
     needs_audit: bool,
+    /// Replaces `change` if a client only writes a metadata revision outside the tree.
+    revision_record: Option<RecordWrite>,
 }
 
 /// Checks a caller's scopes, and the ACLs of the configuration and its history. An account that may read or change one
@@ -435,11 +437,13 @@ impl Catalog {
         let state = self.member.clone_state();
         // This precedes the comparison, which would reveal something about content that the caller may not read.
         check_permissions(&state, &[], caller, id, Access::Write)?;
-        let Some(write) = publication.to_write(&Config::read(&state, id)?)? else {
+        let present = Config::read(&state, id)?;
+        let Some(write) = publication.to_write(&present)? else {
             return Ok(None);
         };
         let mut plan = ConfigPlan::default();
         plan.add(&state, &[], Author::Client(caller), &write)?;
+        plan.revision_record = write.to_revision_record(&state, &present);
         Ok(Some(plan))
     }
 
@@ -453,7 +457,9 @@ impl Catalog {
         let subject = note.event.subject();
         let is_routine =
             matches!(author, Author::Client(caller) if caller.origin().protocol != orana_access::ProtocolKind::Http);
-        let action = if plan.needs_audit || !is_routine {
+        let action = if let Some(record) = plan.revision_record {
+            CommandAction::WriteRecord(record)
+        } else if plan.needs_audit || !is_routine {
             CommandAction::Audited(Box::new(AuditedChange {
                 note: Some(note),
                 ..plan.change

@@ -32,7 +32,7 @@ pub struct Config {
     pub changed: Zxid,
     /// Whether an ACL hides it from clients without a ZooKeeper password.
     pub is_protected: bool,
-    /// Whether it is a mapping or metadata that Dubbo applications write by themselves.
+    /// Whether it is a metadata revision, or another node that Dubbo applications write by themselves.
     pub is_generated: bool,
 }
 
@@ -174,6 +174,7 @@ impl Config {
             ConfigLocation::Record => {
                 if let Some(stored) = VersionRecord::load(state, &id.record_names())? {
                     config.changed = stored.changed;
+                    config.is_generated = id.is_revision_record(state);
                     config.current = Some(stored_version(state, &id.history_path(state), stored)?);
                 }
             }

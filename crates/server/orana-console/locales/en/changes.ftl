@@ -43,6 +43,7 @@ changes-receivers = { $count ->
 changes-more = and { $count } more
 changes-checks = Checks
 changes-accept-not-utf8 = Publish even though Nacos clients cannot read this content
+changes-accept-revision-in-use = Delete even though instances use this metadata revision
 changes-accept-invalid = Publish despite validation errors. Clients may fail to parse the content.
 changes-undo-title = Undo a change in { $namespaces }
 

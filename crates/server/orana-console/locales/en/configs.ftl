@@ -9,6 +9,7 @@ message-version-without-text = Version { $number } has no content.
 message-not-utf8 = <code>{ $key }</code> is not valid UTF-8, so Nacos clients see it as missing. Convert it if they need it.
 message-content-read-only = This content is not UTF-8 text, so editing it in a browser would corrupt it. Use <code>orana config edit</code>, which keeps every byte.
 message-config-only-canary = Only the clients of a canary release get this configuration.
+message-revision-in-use = Instances of { $application } use the metadata revision { $revision }. Without it, consumers that start later cannot call them.
 message-config-protected = A ZooKeeper ACL protects <code>{ $key }</code>. Only administrators, and ZooKeeper clients with its password, can use it.
 message-config-replaced = Someone else changed <code>{ $key }</code> in the meantime.
 message-config-contested = Other clients keep changing <code>{ $key }</code>. Try again.

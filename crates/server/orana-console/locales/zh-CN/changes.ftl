@@ -31,6 +31,7 @@ changes-receivers = { $count } 个客户端将收到此变更
 changes-more = 另有 { $count } 个
 changes-checks = 检查
 changes-accept-not-utf8 = 即使 Nacos 客户端无法读取，仍然发布
+changes-accept-revision-in-use = 即使仍有实例使用该元数据版本，仍然删除
 changes-accept-invalid = 内容无效，仍要发布。客户端可能无法读取。
 changes-undo-title = 撤销 { $namespaces } 中的变更
 

@@ -9,6 +9,7 @@ message-version-without-text = 版本 { $number } 没有内容。
 message-not-utf8 = <code>{ $key }</code> 不是有效的 UTF-8，Nacos 客户端会认为该配置不存在。如需供其读取，请先转换编码。
 message-content-read-only = 配置内容不是 UTF-8 文本，在浏览器中编辑会损坏内容。请使用 <code>orana config edit</code>，它会保留所有字节。
 message-config-only-canary = 只有灰度客户端能获取此配置。
+message-revision-in-use = { $application } 的实例正在使用元数据版本 { $revision }。删除后，之后启动的消费者将无法调用这些实例。
 message-config-protected = <code>{ $key }</code> 受 ZooKeeper ACL 保护，只有管理员和持有其密码的 ZooKeeper 客户端可以使用。
 message-config-replaced = <code>{ $key }</code> 已被他人修改。
 message-config-contested = 其他客户端正在不断修改 <code>{ $key }</code>，请重试。

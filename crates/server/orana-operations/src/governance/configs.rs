@@ -21,7 +21,7 @@ use crate::inventory::parse_namespace;
 use crate::masking::sees_config_secrets;
 use crate::{OperationError, OperationResult, Operations};
 
-const MAX_DELETIONS: usize = 1_000;
+pub(super) const MAX_DELETIONS: usize = 1_000;
 
 /// What a writer expects of the present version.
 #[derive(Clone, Copy)]
@@ -248,6 +248,9 @@ impl Operations {
         caller: &Caller,
         request: DeleteConfigs,
     ) -> OperationResult<ChangeResult> {
+        if let Some(min_age) = request.unused_revisions_older_than {
+            return self.prune_revisions(caller, request, min_age).await;
+        }
         if !(1..=MAX_DELETIONS).contains(&request.configs.len()) {
             let cause = message!(
                 ConfigsNotSelected,

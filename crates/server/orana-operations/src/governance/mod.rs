@@ -23,6 +23,7 @@ mod key_changes;
 mod legacy_rules;
 mod planned_change;
 mod promotion;
+mod revisions;
 pub(crate) mod rollouts;
 mod routed_service;
 mod rule_editor;

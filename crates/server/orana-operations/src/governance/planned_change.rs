@@ -256,6 +256,9 @@ impl Operations {
             check_not_stray(&snapshot, caller, namespace)?;
         }
         change.validate()?;
+        change
+            .warnings
+            .extend(self.warn_of_used_revisions(&change.writes).await?);
         change.report_canary_releases(snapshot.state())?;
         let mut plan = ConfigPlan::default();
         let services = Vec::from_iter(change.writes.iter().flat_map(|write| snapshot.named_by_rule(&write.id)));

@@ -316,8 +316,11 @@ impl State {
     pub(crate) fn audit_command(&mut self, command: &Command, changes: &[TreeChange]) {
         // A multi can write the same large node many times. Only its last content becomes a version.
         let mut paths = BTreeSet::new();
+        // Configs are written by audited changes. What Dubbo generates is written as a plain record, and needs no history.
+        let is_versioned = !matches!(command.action, CommandAction::WriteRecord(_));
         let (canaries, texts): (Vec<_>, Vec<_>) = changes
             .iter()
+            .filter(|_| is_versioned)
             .filter(|change| changes.len() == 1 || paths.insert(&change.path))
             .filter_map(|change| self.record_version(change))
             .partition(|path| is_canary(path));

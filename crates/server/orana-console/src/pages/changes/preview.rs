@@ -164,6 +164,8 @@ impl Preview {
             } else if warning.code == MessageCode::NotUtf8 {
                 self.warning
                     .get_or_insert_with(|| request.say("changes-accept-not-utf8"));
+            } else if warning.code == MessageCode::RevisionInUse {
+                self.warning = Some(request.say("changes-accept-revision-in-use"));
             }
             self.checks.push(Check {
                 level: if is_error { Level::Down } else { Level::Warn },

@@ -78,6 +78,7 @@ pub(super) async fn review_several(request: &PageRequest) -> PageResult {
     let deletion = |dry_run| DeleteConfigs {
         namespace: request.namespace.clone(),
         configs: names.clone(),
+        unused_revisions_older_than: None,
         dry_run,
         reason: request.text("reason"),
     };

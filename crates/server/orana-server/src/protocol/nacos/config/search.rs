@@ -54,9 +54,7 @@ pub(crate) struct ConfigPage {
 pub(crate) fn config_ids(state: &State, tenant: Option<&str>) -> Vec<ConfigId> {
     let namespace = tenant.map(namespace);
     let mut ids = ConfigId::all(state, namespace);
-    if namespace.is_none_or(|namespace| namespace == PUBLIC_NAMESPACE) {
-        ids.extend(ConfigId::generated(state));
-    }
+    ids.extend(ConfigId::generated(state, namespace));
     ids.retain(|id| config_id(&id.namespace, &id.group, &id.data_id).is_ok() && !id.is_protected(state));
     ids.sort();
     ids.dedup();
