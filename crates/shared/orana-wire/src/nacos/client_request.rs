@@ -180,8 +180,9 @@ struct RequestBody {
     #[serde(rename = "type", deserialize_with = "text")]
     operation: String,
     instance: Option<LenientObject<NacosInstanceFields>>,
+    /// `None` for an item without a valid address.
     #[serde(deserialize_with = "instances")]
-    instances: Vec<Instance>,
+    instances: Vec<Option<Instance>>,
     #[serde(deserialize_with = "text")]
     cluster: String,
     #[serde(deserialize_with = "text")]
@@ -222,28 +223,22 @@ impl ClientRequest {
         convert(body)
     }
 
-    /// The class of the response to this request. A refusal must have it too: on an `ErrorResponse`, the Java client
-    /// throws in `RpcClient.request`, before the code that logs in again.
-    pub fn response_kind(&self) -> &'static str {
-        match self {
-            ClientRequest::ServerCheck => "ServerCheckResponse",
-            ClientRequest::HealthCheck => "HealthCheckResponse",
-            ClientRequest::QueryConfig { .. } => "ConfigQueryResponse",
-            ClientRequest::PublishConfig(_) => "ConfigPublishResponse",
-            ClientRequest::RemoveConfig { .. } => "ConfigRemoveResponse",
-            ClientRequest::ListenToConfigs { .. } => "ConfigChangeBatchListenResponse",
-            ClientRequest::ChangeInstances {
-                operation: RegisterOp::BatchRegisterInstance,
-                ..
-            } => "BatchInstanceResponse",
-            ClientRequest::ChangeInstances { .. } => "InstanceResponse",
-            ClientRequest::QueryService { .. } => "QueryServiceResponse",
-            ClientRequest::SubscribeService { .. } => "SubscribeServiceResponse",
-            ClientRequest::ListServices { .. } => "ServiceListResponse",
-            ClientRequest::FuzzyWatch(request) => match request.pattern.target {
-                FuzzyTarget::Services => "NamingFuzzyWatchResponse",
-                FuzzyTarget::Configs => "ConfigFuzzyWatchResponse",
-            },
+    /// The class of the response to a request of the class `kind`. A refusal must have it too: on an `ErrorResponse`, the
+    /// Java client throws in `RpcClient.request`, before the code that logs in again, and then reconnects.
+    pub fn response_kind(kind: &str) -> &'static str {
+        match kind {
+            "ConfigQueryRequest" => "ConfigQueryResponse",
+            "ConfigPublishRequest" => "ConfigPublishResponse",
+            "ConfigRemoveRequest" => "ConfigRemoveResponse",
+            "ConfigBatchListenRequest" => "ConfigChangeBatchListenResponse",
+            "InstanceRequest" | "PersistentInstanceRequest" => "InstanceResponse",
+            "BatchInstanceRequest" => "BatchInstanceResponse",
+            "ServiceQueryRequest" => "QueryServiceResponse",
+            "SubscribeServiceRequest" => "SubscribeServiceResponse",
+            "ServiceListRequest" => "ServiceListResponse",
+            "NamingFuzzyWatchRequest" => "NamingFuzzyWatchResponse",
+            "ConfigFuzzyWatchRequest" => "ConfigFuzzyWatchResponse",
+            _ => "ErrorResponse",
         }
     }
 }
@@ -279,9 +274,11 @@ const KINDS: [(&str, Convert); 12] = [
         if body.operation != "batchRegisterInstance" {
             return Err(body.unknown_operation());
         }
+        // A batch replaces the previous one, so skipping an invalid instance would silently deregister it.
+        let instances: Option<_> = body.instances.drain(..).collect();
         Ok(ClientRequest::ChangeInstances {
             operation: RegisterOp::BatchRegisterInstance,
-            instances: std::mem::take(&mut body.instances),
+            instances: instances.ok_or_else(missing_address)?,
             is_persistent: false,
             service: body.service(),
         })
@@ -315,6 +312,10 @@ const KINDS: [(&str, Convert); 12] = [
     }),
 ];
 
+fn missing_address() -> ClientRequestError {
+    ClientRequestError::Invalid("an instance needs an `ip`, and a `port` from 0 to 65535".to_owned())
+}
+
 impl RequestBody {
     fn config(self) -> (NacosConfigKey, String) {
         let key = NacosConfigKey {
@@ -340,9 +341,7 @@ impl RequestBody {
             _ => return Err(self.unknown_operation()),
         };
         let instance = self.instance.take().and_then(NacosInstanceFields::into_instance);
-        let instance = instance.ok_or_else(|| {
-            ClientRequestError::Invalid("the request has no instance with `ip` and `port`".to_owned())
-        })?;
+        let instance = instance.ok_or_else(missing_address)?;
         Ok(ClientRequest::ChangeInstances {
             operation,
             instances: vec![instance],
@@ -433,8 +432,10 @@ fn keys<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<String>, D::Error> {
     Ok(bounded_list(from, MAX_FUZZY_MATCHES, key)?.items.unwrap_or_default())
 }
 
-fn instances<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Instance>, D::Error> {
-    let list = bounded_list(from, MAX_INSTANCES, NacosInstanceFields::into_instance)?;
+fn instances<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Option<Instance>>, D::Error> {
+    let list = bounded_list(from, MAX_INSTANCES, |fields| {
+        Some(NacosInstanceFields::into_instance(fields))
+    })?;
     Ok(list.items.unwrap_or_default())
 }
 

@@ -20,7 +20,9 @@ use axum::routing::any;
 use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_member::supervisor::Supervisor;
+use orana_member::wall_time;
 use orana_operations::Operations;
+use serde_json::json;
 use tokio::sync::{Semaphore, watch};
 
 pub(crate) use naming::{heartbeat_interval, imported_registration};
@@ -29,7 +31,7 @@ use self::grpc::NacosGrpcAdapter;
 use self::http::UdpPushes;
 use self::naming::NamingService;
 use crate::config::ServerConfig;
-use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
+use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read, shorten};
 use crate::scheduler::{RequestPriority, Scheduler};
 
 /// Limits the memory that large config requests hold. Further requests wait.
@@ -56,7 +58,7 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     // Several SDKs for HTTP treat any failed registration or config read as final.
     retries_shed_requests: false,
     is_for_operators: |_| false,
-    reject: |denial, _| reject(&denial),
+    reject: |denial, uri| reject(&denial, uri.path()),
     respond_when_down: |_, reason| http::server_down(reason).into_response(),
 };
 
@@ -109,18 +111,35 @@ impl NacosAdapter {
     }
 }
 
-fn reject(denial: &AccessDenied) -> Response {
-    let reason = match denial {
-        AccessDenied::Anonymous(_) => format!(
-            "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",
-            MAX_FORM_WITH_CREDENTIALS_BYTES >> 20
-        ),
-        AccessDenied::TooManyAttempts => return (StatusCode::TOO_MANY_REQUESTS, denial.to_string()).into_response(),
-        AccessDenied::Unavailable(_) => return (StatusCode::SERVICE_UNAVAILABLE, denial.to_string()).into_response(),
-        _ => denial.to_string(),
-    };
-    // After this status, Nacos clients log in again.
-    (StatusCode::FORBIDDEN, reason).into_response()
+/// The status and the reason of a refusal.
+fn describe_denial(denial: &AccessDenied) -> (StatusCode, String) {
+    match denial {
+        AccessDenied::TooManyAttempts => (StatusCode::TOO_MANY_REQUESTS, denial.to_string()),
+        AccessDenied::Unavailable(_) => (StatusCode::SERVICE_UNAVAILABLE, denial.to_string()),
+        AccessDenied::Anonymous(_) => {
+            let reason = format!(
+                "{denial}; send `accessToken`, or `username` and `password`, in the query or in a form of at most {} MiB",
+                MAX_FORM_WITH_CREDENTIALS_BYTES >> 20
+            );
+            (StatusCode::FORBIDDEN, reason)
+        }
+        // After this status, Nacos clients log in again.
+        _ => (StatusCode::FORBIDDEN, denial.to_string()),
+    }
+}
+
+/// Nacos refuses a request in a servlet filter, so every API version has the error object of Spring Boot.
+fn reject(denial: &AccessDenied, path: &str) -> Response {
+    let (status, message) = describe_denial(denial);
+    let now = chrono::DateTime::from_timestamp_millis(wall_time().as_millis()).unwrap_or_default();
+    let body = json!({
+        "timestamp": now.to_rfc3339(),
+        "status": status.as_u16(),
+        "error": status.canonical_reason(),
+        "message": message,
+        "path": shorten(&path),
+    });
+    (status, axum::Json(body)).into_response()
 }
 
 fn only_reads(method: &Method, path: &str) -> bool {

@@ -74,7 +74,6 @@ const PATHS: &[&str] = &[
     "v2/ns/instance/beat",
     "v2/ns/instance/list",
     "v2/ns/instance/metadata/batch",
-    "v2/ns/instance/statuses",
     "v2/ns/operator/metrics",
     "v2/ns/operator/switches",
     "v2/ns/ops/metrics",

@@ -7,7 +7,10 @@ use orana_member::MemberError;
 /// An error for a client.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum ConfigError {
-    /// A parameter is missing or invalid.
+    /// A parameter is missing or blank.
+    #[error("Required parameter '{0}' is missing")]
+    Missing(&'static str),
+    /// A parameter is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The text is not the one that the client wants to replace.
@@ -33,7 +36,7 @@ impl ConfigError {
     /// The status of an HTTP response.
     pub(crate) fn status(&self) -> StatusCode {
         match self {
-            ConfigError::Invalid(_) => StatusCode::BAD_REQUEST,
+            ConfigError::Missing(_) | ConfigError::Invalid(_) => StatusCode::BAD_REQUEST,
             ConfigError::Denied(_) => StatusCode::FORBIDDEN,
             ConfigError::Unsupported(_) => StatusCode::NOT_IMPLEMENTED,
             // Clients of 1.x expect 500 when the text was replaced.
@@ -47,6 +50,7 @@ impl ConfigError {
     /// The code in the answers of the second and third HTTP API.
     pub(crate) fn code(&self) -> i64 {
         match self {
+            ConfigError::Missing(_) => 10000,
             ConfigError::Invalid(_) => 20002,
             ConfigError::Denied(_) => 10001,
             ConfigError::Replaced | ConfigError::Contested => 20005,
@@ -57,7 +61,7 @@ impl ConfigError {
     /// The code in gRPC responses.
     pub(crate) fn grpc_code(&self) -> i64 {
         match self {
-            ConfigError::Invalid(_) => 400,
+            ConfigError::Missing(_) | ConfigError::Invalid(_) => 400,
             ConfigError::Denied(_) => 403,
             _ => 500,
         }

@@ -12,7 +12,7 @@ use axum::Router;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use orana_catalog::{Audience, ConfigId, StoredVersion};
+use orana_catalog::{Audience, ConfigId, Release, StoredVersion};
 use orana_core::Timestamp;
 use orana_operations::Operations;
 use orana_wire::nacos::archive::ArchiveForm;
@@ -82,7 +82,7 @@ fn failure(version: ApiVersion, error: &ConfigError) -> Response {
     match version {
         ApiVersion::V1 => (status, format!("{error}\n")).into_response(),
         ApiVersion::V2 | ApiVersion::V3 => {
-            let body = json!({"code": error.code(), "message": error.to_string(), "data": null});
+            let body = json!({"code": error.code(), "message": error.to_string(), "data": error.to_string()});
             (status, axum::Json(body)).into_response()
         }
     }
@@ -92,7 +92,7 @@ fn failure(version: ApiVersion, error: &ConfigError) -> Response {
 fn done(version: ApiVersion, result: Result<(), ConfigError>) -> Response {
     match (result, version) {
         (Err(error), _) => failure(version, &error),
-        (Ok(()), ApiVersion::V1) => "true".into_response(),
+        (Ok(()), ApiVersion::V1) => axum::Json(true).into_response(),
         (Ok(()), ApiVersion::V2 | ApiVersion::V3) => success(true),
     }
 }
@@ -126,6 +126,14 @@ async fn get_text(request: &ConfigRequest) -> Response {
     let Some(release) = release else {
         return (StatusCode::NOT_FOUND, "config data not exist\n").into_response();
     };
+    // Nacos names this type for all texts.
+    let content_type = [(header::CONTENT_TYPE, "text/plain;charset=UTF-8")];
+    let content = release.stored.version.content.as_bytes().to_vec();
+    (release_headers(release), content_type, content).into_response()
+}
+
+/// What versions 1 and 2 tell about a release besides its content.
+fn release_headers(release: Release<'_>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     let mut set = |name: &'static str, value: &str| {
         if let Ok(value) = HeaderValue::from_str(value) {
@@ -144,12 +152,7 @@ async fn get_text(request: &ConfigRequest) -> Response {
         Some(Audience::Addresses(_) | Audience::Label(_) | Audience::Stage(_)) => set("isbeta", "true"),
         Some(Audience::Tag(tag)) => set("vipserver-tag", tag),
     }
-    // Nacos names this type for all texts.
-    headers.insert(
-        header::CONTENT_TYPE,
-        HeaderValue::from_static("text/plain;charset=UTF-8"),
-    );
-    (headers, version.content.as_bytes().to_vec()).into_response()
+    headers
 }
 
 fn get_beta(request: &ConfigRequest) -> Result<Response, ConfigError> {
@@ -173,7 +176,7 @@ async fn get_v2(request: ConfigRequest) -> Response {
     };
     let release = find_release(&config, &request.client(), request.text(&["tag"]));
     match release {
-        Some(release) => success(&release.stored.version.content),
+        Some(release) => (release_headers(release), success(&release.stored.version.content)).into_response(),
         None => not_found(),
     }
 }
@@ -189,7 +192,8 @@ async fn get_v3(request: ConfigRequest) -> Response {
         Err(error) => return failure(ApiVersion::V2, &error),
     };
     let Some(release) = config.release_for(&request.client()) else {
-        return not_found();
+        // Unlike the admin API, the client API reports a missing config only in its code.
+        return (StatusCode::OK, not_found()).into_response();
     };
     let version = &release.stored.version;
     success(json!({
@@ -248,9 +252,10 @@ fn extended(mut base: Value, more: Value) -> Value {
     base
 }
 
+/// As in Nacos, the page has no envelope.
 async fn search_v2(request: ConfigRequest) -> Response {
     match search(&request).await {
-        Ok(page) => success(page),
+        Ok(page) => axum::Json(page).into_response(),
         Err(error) => failure(ApiVersion::V2, &error),
     }
 }
@@ -299,11 +304,9 @@ async fn publish_v2(request: ConfigRequest) -> Response {
 
 async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
     let id = request.config_id()?;
-    let Some(content) = request.parameters.find(&["content"]) else {
-        return Err(ConfigError::Invalid(
-            "Required parameter 'content' is missing".to_owned(),
-        ));
-    };
+    let content = request.parameters.find(&["content"]).unwrap_or_default();
+    // Nacos reads only the header, and overwrites the config for a caller who meant the field as a condition.
+    let replaced_md5 = request.header("casMd5").unwrap_or(request.text(&["casMd5"]));
     let attributes = ATTRIBUTES.iter().filter_map(|name| {
         let newer_name = match *name {
             "config_tags" => "configTags",
@@ -317,7 +320,7 @@ async fn publish(request: ConfigRequest) -> Result<(), ConfigError> {
     let publication = ConfigPublication {
         key: NacosConfigKey::default(),
         content: content.to_owned(),
-        replaced_md5: request.header("casMd5").map(str::to_owned),
+        replaced_md5: (!replaced_md5.is_empty()).then(|| replaced_md5.to_owned()),
         attributes: attributes.collect(),
     };
     super::publish(

@@ -34,8 +34,8 @@ pub(crate) enum Publisher {
 /// Checks the names with the rules of Nacos. Its clients, and its servers before 2.3, allow the letters of any language.
 pub(crate) fn config_id(tenant: &str, group: &str, data_id: &str) -> Result<ConfigId, ConfigError> {
     let is_name = |letter: char| letter.is_alphanumeric() || "_-.:".contains(letter);
-    let check = |name: &str, value: &str, limit: usize| match value {
-        "" => Err(ConfigError::Invalid(format!("Required parameter '{name}' is missing"))),
+    let check = |name: &'static str, value: &str, limit: usize| match value {
+        "" => Err(ConfigError::Missing(name)),
         _ if value.chars().count() > limit => Err(ConfigError::Invalid(format!(
             "Param '{name}' is illegal, the param length should not exceed {limit}."
         ))),
@@ -88,7 +88,7 @@ pub(crate) async fn publish(
     publisher: Publisher,
 ) -> Result<(), ConfigError> {
     if publication.content.trim().is_empty() {
-        return Err(ConfigError::Invalid("content is blank".to_owned()));
+        return Err(ConfigError::Missing("content"));
     }
     let translated = Publication {
         audience: audience(&publication.attributes),

@@ -46,7 +46,7 @@ struct ListedServices {
 impl From<NamingError> for RequestFailure {
     fn from(error: NamingError) -> RequestFailure {
         RequestFailure {
-            code: error.code().into(),
+            code: error.grpc_code(),
             message: error.to_string(),
         }
     }

@@ -58,10 +58,8 @@ pub(crate) fn connection_id(peer: SocketAddr) -> String {
 
 /// Answers a request of the client at `peer`.
 pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Response {
-    let error = |code, message: &str| {
-        let result = if code == BAD_REQUEST { BAD_REQUEST } else { FAILURE };
-        Response::from(encode_failure("ErrorResponse", result, code, message))
-    };
+    let error = |code, message: &str| Response::from(encode_failure("ErrorResponse", FAILURE, code, message));
+    let response_kind = ClientRequest::response_kind(payload.kind());
     if let Some(removal) = adapter.member.removal() {
         return error(SERVER_NOT_READY, &removal);
     }
@@ -88,11 +86,11 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     let request = match request {
         Ok(ClientRequest::HealthCheck) => return encode_success("HealthCheckResponse", NoFields {}).into(),
         Ok(request) => request,
-        Err(invalid) => return error(BAD_REQUEST, &invalid.to_string()),
+        Err(invalid) => return encode_failure(response_kind, FAILURE, BAD_REQUEST, &invalid.to_string()).into(),
     };
     let caller = match admit(adapter, &connection, payload, &request).await {
         Ok(caller) => caller,
-        Err(denial) => return refuse(&connection, &request, &denial).into(),
+        Err(denial) => return refuse(&connection, &request, response_kind, &denial).into(),
     };
     // After the login, so that strangers take no place in a queue.
     let _running_write = match wait_for_turn(&adapter.scheduler, &connection, &request).await {
@@ -104,7 +102,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
         connection: &connection,
         caller,
         client: connection.config_client(header(payload, "Vipserver-Tag")),
-        response_kind: request.response_kind(),
+        response_kind,
     };
     if !only_reads(&request) {
         let is_leased = matches!(
@@ -126,7 +124,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
 }
 
 /// The response to a request whose credentials or role were not accepted.
-fn refuse(connection: &ClientConnection, request: &ClientRequest, denial: &AccessDenied) -> Payload {
+fn refuse(connection: &ClientConnection, request: &ClientRequest, kind: &str, denial: &AccessDenied) -> Payload {
     let is_lasting = matches!(denial, AccessDenied::Forbidden(_) | AccessDenied::PlainText(_));
     let is_sent_once_per_connection = matches!(
         request,
@@ -142,7 +140,7 @@ fn refuse(connection: &ClientConnection, request: &ClientRequest, denial: &Acces
         AccessDenied::Unavailable(_) | AccessDenied::TooManyAttempts => {
             encode_failure("ErrorResponse", FAILURE, FAILURE, &denial.to_string())
         }
-        _ => encode_failure(request.response_kind(), FAILURE, NO_RIGHT, &denial.to_string()),
+        _ => encode_failure(kind, FAILURE, NO_RIGHT, &denial.to_string()),
     }
 }
 

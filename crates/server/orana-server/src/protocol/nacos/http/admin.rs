@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use super::instance::{instance, is_same};
 use super::response::{HandlerResult, NamingRequest, Reply};
-use super::service::{cluster_names, instance_json, read, read_existing, select_page, service_summary};
+use super::service::{
+    cluster_names, instance_json, is_ephemeral, read, read_existing, read_listed, select_page, service_summary,
+};
 use crate::protocol::nacos::naming::{NamedInstance, NamingError};
 
 /// The object `ServiceDetailInfo`, with the clusters that have instances or settings.
@@ -34,8 +36,7 @@ fn service_details(service: &ServiceId, instances: &[NamedInstance], settings: &
         "protectThreshold": created.protect_threshold,
         "metadata": created.metadata,
         "selector": created.selector.unwrap_or_default(),
-        // A service of this server can have instances of both kinds.
-        "ephemeral": instances.iter().any(|instance| instance.ephemeral),
+        "ephemeral": is_ephemeral(instances, settings),
         "clusterMap": clusters,
     })
 }
@@ -72,7 +73,7 @@ pub(super) async fn get_instance(request: NamingRequest) -> HandlerResult {
     let instances = request.instances(&service)?;
     match instances.iter().find(|named| is_same(named, &wanted)) {
         Some(found) => Ok(Reply::Json(instance_json(&service, found))),
-        None => Err(NamingError::UnknownInstance("no matched ip found!".to_owned())),
+        None => Err(NamingError::NotFound("no matched ip found!".to_owned())),
     }
 }
 
@@ -81,7 +82,7 @@ pub(super) async fn list_instances(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let cluster = request.parameters.text("clusterName");
     let only_healthy = request.parameters.flag(&["healthyOnly"]) == Some(true);
-    let (mut instances, _) = read_existing(&request, &service)?;
+    let (mut instances, _) = read_listed(&request, &service)?;
     instances.retain(|instance| cluster.is_empty() || instance.cluster == cluster);
     instances.retain(|instance| instance.healthy || !only_healthy);
     let rows = instances.iter().map(|instance| instance_json(&service, instance));

@@ -66,7 +66,7 @@ async fn find_client(
     let owned = wanted.to_owned();
     let (clients, instances) = select_instances(request, move |id, instance| (id == owned).then_some(instance)).await?;
     match clients.into_iter().find(|client| client.id == wanted) {
-        None if instances.is_empty() => Err(NamingError::UnknownClient(wanted.to_owned())),
+        None if instances.is_empty() => Err(NamingError::NotFound(format!("clientId [ {wanted} ] not exist"))),
         client => Ok((client, instances)),
     }
 }

@@ -180,10 +180,10 @@ fn describe_instance(request: &NamingRequest, service_field: &str) -> HandlerRes
             "no ips found for cluster {cluster} in service {}",
             service.grouped_name()
         );
-        return Err(NamingError::UnknownInstance(what));
+        return Err(NamingError::NotFound(what));
     }
     let found = of_cluster.find(|instance| instance.address() == wanted.address());
-    let found = found.ok_or_else(|| NamingError::UnknownInstance("no matched ip found!".to_owned()))?;
+    let found = found.ok_or_else(|| NamingError::NotFound("no matched ip found!".to_owned()))?;
     Ok(Reply::Json(json!({
         service_field: service.grouped_name(),
         "ip": found.ip,
@@ -202,9 +202,8 @@ fn describe_instance(request: &NamingRequest, service_field: &str) -> HandlerRes
 pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let instance = instance(&request.parameters)?;
-    let listing = request.catalog().listing(&request.caller, service.directory())?;
-    if !listing.is_known && request.catalog().service_settings(&service)?.service.is_none() {
-        return Err(NamingError::UnknownService(service.grouped_name()));
+    if !request.service_exists(&service)? {
+        return Err(NamingError::InstanceOfUnknownService(service.grouped_name()));
     }
     let change = SettingChange {
         enabled: Some(instance.enabled),
@@ -225,7 +224,7 @@ pub(super) async fn patch(request: NamingRequest) -> HandlerResult {
         .iter()
         .any(|named| is_same(named, &instance))
     {
-        return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
+        return Err(NamingError::NotFound("no matched ip found!".to_owned()));
     }
     let has = |names: &[&str]| request.parameters.find(names).is_some();
     let change = SettingChange {
@@ -343,15 +342,14 @@ pub(super) fn instance(parameters: &RequestParameters) -> Result<Instance, Namin
     };
     let weight: f64 = parameters.number("weight")?.unwrap_or(1.0);
     if !(0.0..=10_000.0).contains(&weight) {
-        let reason = "instance format invalid: The weights range from 0 to 10000";
-        return Err(NamingError::InvalidParameter(reason.to_owned()));
+        return Err(NamingError::InvalidWeight);
     }
     Ok(Instance {
         // Keeps the brackets that `Instance::new` removes.
         ip: ip.to_owned(),
         weight,
-        enabled: parameters.flag(&["enabled", "enable"]).unwrap_or(true),
-        healthy: parameters.flag(&["healthy"]).unwrap_or(true),
+        enabled: parameters.strict_flag(&["enabled", "enable"])?.unwrap_or(true),
+        healthy: parameters.strict_flag(&["healthy"])?.unwrap_or(true),
         ephemeral: parameters.flag(&["ephemeral"]).unwrap_or(true),
         cluster_name: parameters
             .find(&["clusterName", "cluster"])

@@ -25,7 +25,7 @@ use axum::routing::{get, post, put};
 use orana_operations::Operations;
 
 use super::NacosAdapter;
-use response::{NamingRequest, enveloped, plain};
+use response::{NamingRequest, enveloped, enveloped_on_error, plain};
 
 pub(super) use paging::MAX_PAGE_ROWS;
 pub(super) use parameters::RequestParameters;
@@ -78,7 +78,7 @@ fn naming_v1() -> Router<Arc<NacosAdapter>> {
     let service = get(v1!(service::get))
         .post(v1!(service::create))
         .delete(v1!(service::delete))
-        .put(v1!(service::update));
+        .put(v1!(service::update_v1));
     let metadata = put(v1!(instance::add_metadata)).delete(v1!(instance::remove_metadata));
     Router::new()
         .route("/nacos/v1/ns/instance", instance)
@@ -106,7 +106,7 @@ fn naming_v2() -> Router<Arc<NacosAdapter>> {
         .post(v2!(instance::register))
         .delete(v2!(instance::deregister))
         .put(v2!(instance::update))
-        .patch(v2!(instance::patch));
+        .patch(async |request| enveloped_on_error(instance::patch(request).await));
     let service = get(v2!(service::get_v2))
         .post(v2!(service::create))
         .delete(v2!(service::delete))
@@ -115,8 +115,10 @@ fn naming_v2() -> Router<Arc<NacosAdapter>> {
     Router::new()
         .route("/nacos/v2/ns/instance", instance)
         .route("/nacos/v2/ns/instance/list", get(v2!(instance::list)))
-        .route("/nacos/v2/ns/instance/beat", put(v2!(instance::beat)))
-        .route("/nacos/v2/ns/instance/statuses", get(v2!(instance::statuses)))
+        .route(
+            "/nacos/v2/ns/instance/beat",
+            put(async |request| enveloped_on_error(instance::beat(request).await)),
+        )
         .route("/nacos/v2/ns/instance/metadata/batch", metadata)
         .route("/nacos/v2/ns/service", service)
         .route("/nacos/v2/ns/service/list", get(v2!(service::list_v2)))
@@ -147,7 +149,7 @@ fn naming_v3() -> Router<Arc<NacosAdapter>> {
 /// The part that `nacos-maintainer-client` uses for namespaces, services and instances.
 fn admin_v3() -> Router<Arc<NacosAdapter>> {
     let namespace = get(v2!(namespace::get_v3))
-        .post(v2!(namespace::create))
+        .post(v2!(namespace::create_v3))
         .put(v2!(namespace::update))
         .delete(v2!(namespace::delete));
     let service = get(v2!(admin::get_service))

@@ -12,9 +12,25 @@ use crate::protocol::nacos::naming::{NamingError, namespace_id};
 
 /// The number that consoles show.
 const QUOTA: u32 = 200;
-/// The types of the namespace `public` and of all others.
+/// The type of the namespace `public`.
 const GLOBAL_TYPE: u8 = 0;
-const CUSTOM_TYPE: u8 = 2;
+
+/// What the API versions spell differently.
+#[derive(Clone, Copy)]
+struct NamespaceStyle {
+    public_id: &'static str,
+    /// The type of all other namespaces.
+    custom_type: u8,
+}
+
+const BEFORE_V3: NamespaceStyle = NamespaceStyle {
+    public_id: "",
+    custom_type: 2,
+};
+const V3: NamespaceStyle = NamespaceStyle {
+    public_id: PUBLIC_NAMESPACE,
+    custom_type: 1,
+};
 
 /// Version 1 has an envelope of its own, and further questions at the same path.
 pub(super) async fn list_v1(request: NamingRequest) -> HandlerResult {
@@ -27,25 +43,24 @@ pub(super) async fn list_v1(request: NamingRequest) -> HandlerResult {
     if parameters.text("show") == "all" {
         return get(request).await;
     }
-    let namespaces = namespaces(&request, "").await?;
+    let namespaces = namespaces(&request, BEFORE_V3).await?;
     Ok(Reply::Json(json!({"code": 200, "message": null, "data": namespaces})))
 }
 
 pub(super) async fn list_v2(request: NamingRequest) -> HandlerResult {
-    Ok(Reply::Json(namespaces(&request, "").await?.into()))
+    Ok(Reply::Json(namespaces(&request, BEFORE_V3).await?.into()))
 }
 
-/// Version 3 calls the public namespace by its name.
 pub(super) async fn list_v3(request: NamingRequest) -> HandlerResult {
-    Ok(Reply::Json(namespaces(&request, PUBLIC_NAMESPACE).await?.into()))
+    Ok(Reply::Json(namespaces(&request, V3).await?.into()))
 }
 
 pub(super) async fn get(request: NamingRequest) -> HandlerResult {
-    find(&request, "").await
+    find(&request, BEFORE_V3).await
 }
 
 pub(super) async fn get_v3(request: NamingRequest) -> HandlerResult {
-    find(&request, PUBLIC_NAMESPACE).await
+    find(&request, V3).await
 }
 
 /// `GET /v3/admin/core/namespace/check`: 1 or 0.
@@ -55,12 +70,12 @@ pub(super) async fn count_created(request: NamingRequest) -> HandlerResult {
     Ok(Reply::Json(u8::from(exists).into()))
 }
 
-async fn find(request: &NamingRequest, public_id: &str) -> HandlerResult {
+async fn find(request: &NamingRequest, style: NamespaceStyle) -> HandlerResult {
     let id = match request.namespace() {
-        "" | PUBLIC_NAMESPACE => public_id,
+        "" | PUBLIC_NAMESPACE => style.public_id,
         id => id,
     };
-    let all = namespaces(request, public_id).await?;
+    let all = namespaces(request, style).await?;
     let found = all.into_iter().find(|namespace| namespace["namespace"] == id);
     found
         .map(Reply::Json)
@@ -74,7 +89,7 @@ fn created(request: &NamingRequest) -> Result<Vec<Namespace>, NamingError> {
     Ok(namespaces)
 }
 
-async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Value>, NamingError> {
+async fn namespaces(request: &NamingRequest, style: NamespaceStyle) -> Result<Vec<Value>, NamingError> {
     let caller = request.caller.clone();
     let counts = request.catalog().blocking(move |catalog| {
         let mut counts: HashMap<NamespaceId, usize> = HashMap::new();
@@ -88,12 +103,12 @@ async fn namespaces(request: &NamingRequest, public_id: &str) -> Result<Vec<Valu
     let describe = |id: &NamespaceId, name: &str, description: Option<&str>| {
         let is_public = id.is_public();
         json!({
-            "namespace": if is_public { public_id } else { id.as_str() },
+            "namespace": if is_public { style.public_id } else { id.as_str() },
             "namespaceShowName": name,
             "namespaceDesc": description,
             "quota": QUOTA,
             "configCount": counts.get(id).unwrap_or(&0),
-            "type": if is_public { GLOBAL_TYPE } else { CUSTOM_TYPE },
+            "type": if is_public { GLOBAL_TYPE } else { style.custom_type },
         })
     };
     let mut namespaces = vec![describe(&NamespaceId::public(), PUBLIC_NAMESPACE, None)];
@@ -144,16 +159,23 @@ pub(super) async fn create(request: NamingRequest) -> HandlerResult {
     let label = checked_label(name, parameters.text("namespaceDesc"))?;
     match request.catalog().create_namespace(&request.caller, &id, &label).await {
         Ok(()) => Ok(Reply::Json(true.into())),
-        Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceExists(id.to_string())),
+        Err(CatalogError::Conflict(_)) => Err(NamingError::NamespaceTaken(id.to_string())),
         Err(error) => Err(error.into()),
     }
 }
 
 pub(super) async fn create_v1(request: NamingRequest) -> HandlerResult {
     match create(request).await {
-        Err(NamingError::NamespaceExists(_)) => Ok(Reply::Json(false.into())),
+        Err(NamingError::NamespaceTaken(_)) => Ok(Reply::Json(false.into())),
         result => result,
     }
+}
+
+pub(super) async fn create_v3(request: NamingRequest) -> HandlerResult {
+    create(request).await.map_err(|error| match error {
+        NamingError::NamespaceTaken(id) => NamingError::NamespaceExists(id),
+        other => other,
+    })
 }
 
 pub(super) async fn update(request: NamingRequest) -> HandlerResult {
@@ -174,10 +196,13 @@ pub(super) async fn update(request: NamingRequest) -> HandlerResult {
         }));
     }
     let label = checked_label(name, parameters.text("namespaceDesc"))?;
-    request
-        .catalog()
-        .label_namespace(&request.caller, &namespace_id(id)?, &label)
-        .await?;
+    let id = namespace_id(id)?;
+    request.caller.check_path("*", "/")?;
+    // Labeling a misspelled ID would create a namespace.
+    if !id.is_public() && !created(&request)?.iter().any(|namespace| namespace.id == id) {
+        return Ok(Reply::Json(false.into()));
+    }
+    request.catalog().label_namespace(&request.caller, &id, &label).await?;
     Ok(Reply::Json(true.into()))
 }
 

@@ -86,6 +86,7 @@ pub(super) async fn checkers(_request: NamingRequest) -> HandlerResult {
     Ok(Reply::Json(json!({
         "TCP": {"type": "TCP"},
         "HTTP": {"type": "HTTP", "path": "", "headers": "", "expectedResponseCode": 200},
+        "MYSQL": {"type": "MYSQL"},
         "NONE": {"type": "NONE"},
     })))
 }
@@ -103,7 +104,7 @@ pub(super) async fn set_health(request: NamingRequest) -> HandlerResult {
         cluster => cluster,
     };
     let healthy = parameters
-        .flag(&["healthy", "valid"])
+        .strict_flag(&["healthy", "valid"])?
         .ok_or(NamingError::MissingParameter("healthy"))?;
     let settings = request.catalog().service_settings(&service)?;
     let cluster = settings.clusters.get(cluster);
@@ -116,7 +117,7 @@ pub(super) async fn set_health(request: NamingRequest) -> HandlerResult {
         .iter()
         .any(|one| one.address() == Address::new(ip, port) && !one.ephemeral)
     {
-        return Err(NamingError::UnknownInstance("no matched ip found!".to_owned()));
+        return Err(NamingError::NotFound("no matched ip found!".to_owned()));
     }
     let change = SettingChange {
         healthy: Some(healthy),
@@ -150,7 +151,7 @@ pub(super) async fn login(request: NamingRequest) -> Response {
     let [name, password] = ["username", "password"].map(|name| request.parameters.find(&[name]).unwrap_or_default());
     let (caller, session_token) = match request.adapter.access.log_in(origin, name, password).await {
         Ok(login) => login,
-        Err(denial) => return crate::protocol::nacos::reject(&denial),
+        Err(denial) => return crate::protocol::nacos::describe_denial(&denial).into_response(),
     };
     let token = session_token.unwrap_or_else(|| TOKEN.to_owned());
     let is_admin = caller

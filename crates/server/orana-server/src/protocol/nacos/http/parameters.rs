@@ -125,6 +125,23 @@ impl RequestParameters {
         }
     }
 
+    /// Like [`RequestParameters::flag`], for a flag that takes an instance out of service if it is false. Nacos reads a
+    /// misspelled value as false.
+    pub(crate) fn strict_flag(&self, names: &[&str]) -> Result<Option<bool>, NamingError> {
+        let is_false = |value: &str| {
+            matches!(
+                &*value.trim().to_ascii_lowercase(),
+                "false" | "off" | "no" | "f" | "n" | "0"
+            )
+        };
+        match self.flag(names) {
+            Some(false) if !self.find(names).is_some_and(is_false) => {
+                Err(NamingError::illegal(&names.join("/"), "it must be true or false."))
+            }
+            flag => Ok(flag),
+        }
+    }
+
     /// A header as text; empty if it is missing.
     pub(crate) fn header(&self, name: impl header::AsHeaderName) -> &str {
         let value = self.headers.get(name).and_then(|value| value.to_str().ok());

@@ -91,6 +91,13 @@ impl NamingRequest {
         self.naming().instances(&self.caller, service)
     }
 
+    /// Whether a service was created or has had instances. As in Nacos, it outlives its last instance until the cleanup.
+    pub(super) fn service_exists(&self, service: &ServiceId) -> Result<bool, NamingError> {
+        let listing = self.catalog().listing(&self.caller, service.directory())?;
+        let has_instances = !listing.instances_of(service.key()).is_empty();
+        Ok(listing.is_known || has_instances || self.catalog().service_settings(service)?.service.is_some())
+    }
+
     /// The services that the client may see in the namespace of the request.
     pub(super) async fn all_services(&self) -> Result<Vec<ServiceId>, NamingError> {
         self.naming().visible_services(&self.caller, self.namespace()).await
@@ -141,6 +148,14 @@ pub(super) fn enveloped(answered: HandlerResult) -> Response {
             let body = envelope(error.code(), error.title(), shorten(&error).into());
             (error.status(), axum::Json(body)).into_response()
         }
+    }
+}
+
+/// The form of a few routes that version 2 has taken over unchanged: only their errors have the envelope.
+pub(super) fn enveloped_on_error(answered: HandlerResult) -> Response {
+    match answered {
+        Ok(_) => plain(answered),
+        Err(_) => enveloped(answered),
     }
 }
 

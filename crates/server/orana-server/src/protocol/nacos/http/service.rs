@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_catalog::{CatalogError, ClusterSettings, DEFAULT_CLUSTER, ServiceId, ServiceMetadata, ServiceSettings};
+use orana_catalog::{
+    CatalogError, ClusterSettings, DEFAULT_CLUSTER, ServiceId, ServiceMetadata, ServiceSettings, is_cluster_name,
+};
 use orana_core::NamespaceId;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -51,11 +53,21 @@ pub(super) fn read_existing(
     request: &NamingRequest,
     service: &ServiceId,
 ) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
-    let (instances, settings) = read(request, service)?;
-    if instances.is_empty() && settings.service.is_none() {
+    if !request.service_exists(service)? {
         return Err(NamingError::UnknownService(service.grouped_name()));
     }
-    Ok((instances, settings))
+    read(request, service)
+}
+
+/// As [`read_existing`], for the lists of consoles, which report an unknown service with status 404.
+pub(super) fn read_listed(
+    request: &NamingRequest,
+    service: &ServiceId,
+) -> Result<(Vec<NamedInstance>, ServiceSettings), NamingError> {
+    read_existing(request, service).map_err(|error| match error {
+        NamingError::UnknownService(_) => NamingError::NotFound(error.to_string()),
+        other => other,
+    })
 }
 
 async fn change_settings(
@@ -97,10 +109,15 @@ pub(super) async fn delete(request: NamingRequest) -> HandlerResult {
     }
 }
 
+/// Only version 1 requires the threshold.
+pub(super) async fn update_v1(request: NamingRequest) -> HandlerResult {
+    request.parameters.required("protectThreshold")?;
+    update(request).await
+}
+
 pub(super) async fn update(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let changed = service_metadata(&request)?;
-    request.parameters.required("protectThreshold")?;
     read_existing(&request, &service)?;
     change_settings(&request, &service, |settings| {
         settings.service = Some(changed.clone());
@@ -113,6 +130,12 @@ pub(super) async fn update(request: NamingRequest) -> HandlerResult {
 pub(super) async fn update_cluster(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
     let cluster = request.parameters.required("clusterName")?.to_owned();
+    if !is_cluster_name(&cluster) {
+        return Err(NamingError::illegal(
+            "clusterName",
+            "illegal characters should not appear in the param.",
+        ));
+    }
     let defaults = ClusterSettings::default();
     let changed = ClusterSettings {
         health_checker: json_parameter(&request, "healthChecker")?.unwrap_or(defaults.health_checker),
@@ -126,6 +149,7 @@ pub(super) async fn update_cluster(request: NamingRequest) -> HandlerResult {
             text => metadata(text)?,
         },
     };
+    read_existing(&request, &service)?;
     change_settings(&request, &service, |settings| {
         settings.clusters.insert(cluster.clone(), changed.clone());
         Ok(())
@@ -171,9 +195,14 @@ pub(super) async fn get_v2(request: NamingRequest) -> HandlerResult {
         "protectThreshold": created.protect_threshold,
         "metadata": created.metadata,
         "selector": created.selector.unwrap_or_default(),
-        "ephemeral": instances.iter().any(|instance| instance.ephemeral),
+        "ephemeral": is_ephemeral(&instances, &settings),
         "clusterMap": clusters,
     })))
+}
+
+/// A service of this server can have instances of both kinds. Without instances, only a created one is persistent.
+pub(super) fn is_ephemeral(instances: &[NamedInstance], settings: &ServiceSettings) -> bool {
+    instances.iter().any(|instance| instance.ephemeral) || (instances.is_empty() && settings.service.is_none())
 }
 
 /// The clusters that have instances or settings.
@@ -296,11 +325,13 @@ fn service_with_instances(service: &ServiceId, instances: &[NamedInstance], sett
     let clusters = clusters
         .into_iter()
         .map(|(name, hosts)| (name, json!({"hosts": hosts})));
+    let created = settings.service.unwrap_or_default();
     json!({
         "serviceName": &*service.name,
         "groupName": &*service.group,
         "clusterMap": clusters.collect::<BTreeMap<_, _>>(),
-        "metadata": settings.service.unwrap_or_default().metadata,
+        "protectThreshold": created.protect_threshold,
+        "metadata": created.metadata,
     })
 }
 
@@ -323,7 +354,7 @@ pub(super) fn service_summary(service: &ServiceId, instances: &[NamedInstance], 
 /// `GET /v1/ns/catalog/service`
 pub(super) async fn catalog_service(request: NamingRequest) -> HandlerResult {
     let service = request.service()?;
-    let (instances, settings) = read_existing(&request, &service)?;
+    let (instances, settings) = read_listed(&request, &service)?;
     let created = settings.service.clone().unwrap_or_default();
     Ok(Reply::Json(json!({
         "service": {
@@ -349,7 +380,7 @@ pub(super) async fn catalog_instances(request: NamingRequest) -> HandlerResult {
     let (page, size) = (number("pageNo", 1)?, number("pageSize", 20)?);
     let start = page.saturating_sub(1).saturating_mul(size);
     let [start, size] = [start, size].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
-    let mut instances = request.instances(&service)?;
+    let (mut instances, _) = read_listed(&request, &service)?;
     instances.retain(|instance| instance.cluster == cluster);
     let page = instances.iter().skip(start).take(size);
     let list: Vec<Value> = page.map(|instance| instance_json(&service, instance)).collect();
@@ -364,6 +395,8 @@ pub(super) fn instance_json(service: &ServiceId, instance: &NamedInstance) -> Va
         "port": instance.port,
         "weight": instance.weight,
         "healthy": instance.healthy,
+        // The catalog of version 1 has this name for the health.
+        "valid": instance.healthy,
         "enabled": instance.enabled,
         "ephemeral": instance.ephemeral,
         "clusterName": instance.cluster,

@@ -10,6 +10,8 @@ pub(crate) enum NamingError {
     MissingParameter(&'static str),
     #[error("{0}")]
     InvalidParameter(String),
+    #[error("instance format invalid: The weights range from 0 to 10000")]
+    InvalidWeight,
     #[error("specified service {0} already exists!")]
     ServiceExists(String),
     #[error("service not found, {0}")]
@@ -18,10 +20,14 @@ pub(crate) enum NamingError {
     ServiceInUse(String),
     #[error("{0}")]
     ServiceKept(String),
+    /// An instance, a client, or a service in the lists for consoles.
     #[error("{0}")]
-    UnknownInstance(String),
-    #[error("clientId [ {0} ] not exist")]
-    UnknownClient(String),
+    NotFound(String),
+    #[error("service not found, {0}")]
+    InstanceOfUnknownService(String),
+    /// What version 2 calls [`NamingError::NamespaceExists`].
+    #[error("the namespace {0} already exists")]
+    NamespaceTaken(String),
     #[error("the namespace {0} already exists")]
     NamespaceExists(String),
     #[error("namespaceId [ {0} ] not exist")]
@@ -74,14 +80,15 @@ impl NamingError {
         match self {
             NamingError::MissingParameter(_)
             | NamingError::InvalidParameter(_)
+            | NamingError::InvalidWeight
             | NamingError::ServiceExists(_)
             | NamingError::UnknownService(_)
+            | NamingError::InstanceOfUnknownService(_)
             | NamingError::ServiceInUse(_)
             | NamingError::ServiceKept(_)
+            | NamingError::NamespaceTaken(_)
             | NamingError::NamespaceExists(_) => StatusCode::BAD_REQUEST,
-            NamingError::UnknownInstance(_) | NamingError::UnknownClient(_) | NamingError::UnknownNamespace(_) => {
-                StatusCode::NOT_FOUND
-            }
+            NamingError::NotFound(_) | NamingError::UnknownNamespace(_) => StatusCode::NOT_FOUND,
             NamingError::Failed(_) | NamingError::Contested(_) => StatusCode::INTERNAL_SERVER_ERROR,
             NamingError::NotOwner(_) => StatusCode::CONFLICT,
             NamingError::Denied(_) => StatusCode::FORBIDDEN,
@@ -94,34 +101,47 @@ impl NamingError {
         match self {
             NamingError::MissingParameter(_) => "parameter missing",
             NamingError::InvalidParameter(_) => "parameter validate error",
-            NamingError::UnknownInstance(_) => "instance not found",
-            NamingError::UnknownClient(_) => "resource not found",
+            NamingError::InvalidWeight => "weight error",
+            NamingError::InstanceOfUnknownService(_) => "instance error",
+            NamingError::NotFound(_) => "resource not found",
             NamingError::ServiceExists(_) => "service already exists",
             NamingError::UnknownService(_) => "service not exist",
             NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => "service delete failure",
             NamingError::Contested(_) | NamingError::NotOwner(_) => "resource conflict",
-            NamingError::NamespaceExists(_) => "namespace id illegal",
+            NamingError::NamespaceTaken(_) => "illegal namespace",
+            NamingError::NamespaceExists(_) => "namespace already exist",
             NamingError::UnknownNamespace(_) => "namespace not exist",
             NamingError::Denied(_) => "access denied",
             _ => "server error",
         }
     }
 
-    /// The code in answers of the v2 API and over gRPC.
+    /// The code in answers of the v2 and v3 APIs.
     pub(crate) fn code(&self) -> u32 {
         match self {
             NamingError::MissingParameter(_) => 10000,
             NamingError::InvalidParameter(_) => 20002,
-            NamingError::UnknownInstance(_) => 21003,
-            NamingError::UnknownClient(_) => 20004,
+            NamingError::InvalidWeight => 21001,
+            NamingError::InstanceOfUnknownService(_) => 21004,
+            NamingError::NotFound(_) => 20004,
             NamingError::ServiceExists(_) => 21007,
             NamingError::UnknownService(_) => 21008,
             NamingError::ServiceInUse(_) | NamingError::ServiceKept(_) => 21009,
             NamingError::Contested(_) | NamingError::NotOwner(_) => 20005,
-            NamingError::NamespaceExists(_) => 22000,
+            NamingError::NamespaceTaken(_) => 22000,
+            NamingError::NamespaceExists(_) => 22002,
             NamingError::UnknownNamespace(_) => 22001,
-            NamingError::Denied(_) => 403,
+            NamingError::Denied(_) => 10001,
             _ => 30000,
+        }
+    }
+
+    /// The code in gRPC responses. Nacos uses HTTP statuses there.
+    pub(crate) fn grpc_code(&self) -> i64 {
+        match self {
+            // Code 503 means that the request was shed, but this write may still take effect.
+            NamingError::Unavailable(_) => 500,
+            other => other.status().as_u16().into(),
         }
     }
 }

@@ -54,7 +54,7 @@ fn respond(found: Result<Option<Value>, ConfigError>) -> Response {
 fn summarize(id: &ConfigId, stored: &StoredVersion) -> Value {
     let version = &stored.version;
     json!({
-        "id": search::numeric_id(id, stored),
+        "id": search::numeric_id(id, stored).to_string(),
         "namespaceId": id.namespace,
         "groupName": id.group,
         "dataId": id.data_id,
@@ -85,7 +85,12 @@ async fn get_beta(request: ConfigRequest) -> Response {
             _ => None,
         })?;
         let rule = json!({"type": "beta", "version": "1.0.0", "expr": addresses.join(","), "priority": i32::MAX});
-        let canary = json!({"content": stored.version.content, "grayName": "beta", "grayRule": rule.to_string()});
+        let canary = json!({
+            "content": stored.version.content,
+            "grayName": "beta",
+            "grayRule": rule.to_string(),
+            "createUser": stored.version.attributes.claimed_user,
+        });
         Some(extended(summarize(&config.id, stored), canary))
     }))
 }

@@ -93,19 +93,9 @@ pub(super) fn show_all(request: &ConfigRequest) -> Result<Response, ConfigError>
 /// `GET /v1/cs/configs/catalog`
 pub(super) async fn attributes(request: ConfigRequest) -> Response {
     wrap_v1(request.config().map(|config| {
-        let release = config.release_for(&ConfigClient::default());
-        release.map_or(Value::Null, |release| {
-            let attributes = &release.stored.version.attributes;
-            json!({
-                "createTime": release.stored.created_at,
-                "modifyTime": release.stored.modified_at,
-                "desc": attributes.description,
-                "use": attributes.usage,
-                "effect": attributes.effect,
-                "type": format_of(&release.stored.version),
-                "schema": attributes.schema,
-                "configTags": attributes.tags,
-            })
+        published(&config).map_or(Value::Null, |stored| {
+            let more = json!({"createTime": stored.created_at, "type": format_of(&stored.version)});
+            extended(details(&request, &config, stored), more)
         })
     }))
 }
@@ -146,7 +136,7 @@ async fn list(request: &ConfigRequest) -> Result<Vec<Value>, ConfigError> {
 pub(super) async fn remove_by_ids(request: &ConfigRequest) -> Result<(), ConfigError> {
     let numbers = request.numeric_ids()?;
     if numbers.is_empty() {
-        return Err(ConfigError::Invalid("Required parameter 'ids' is missing".to_owned()));
+        return Err(ConfigError::Missing("ids"));
     }
     let mut configs = search::list(request.catalog(), &request.caller, None).await?;
     configs.retain(|(id, stored)| numbers.contains(&search::numeric_id(id, stored)));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use orana_catalog::ConfigId;
+use orana_catalog::{ConfigId, Version};
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
 
@@ -75,6 +75,12 @@ async fn previous_v3(request: ConfigRequest) -> Response {
 
 fn respond(version: ApiVersion, found: Result<Value, ConfigError>) -> Response {
     match (found, version) {
+        // Each version has its own way to say that there is no such entry.
+        (Ok(Value::Null), ApiVersion::V1) => ().into_response(),
+        (Ok(Value::Null), ApiVersion::V3) => failure(
+            version,
+            &ConfigError::Invalid("there is no such history entry".to_owned()),
+        ),
         (Ok(found), ApiVersion::V1) => axum::Json(found).into_response(),
         (Ok(found), ApiVersion::V2 | ApiVersion::V3) => success(found),
         (Err(error), _) => failure(version, &error),
@@ -117,19 +123,27 @@ fn previous(request: &ConfigRequest, describe: EntryWriter) -> Result<Value, Con
 fn entry(
     request: &ConfigRequest,
     describe: EntryWriter,
-    name: &str,
+    name: &'static str,
     matches: fn(&NacosHistoryEntry<'_>, i64) -> bool,
 ) -> Result<Value, ConfigError> {
     let id = request.config_id()?;
-    let wanted: i64 = request
-        .text(&[name])
-        .parse()
-        .map_err(|_| ConfigError::Invalid(format!("Required parameter '{name}' is missing")))?;
+    let wanted: i64 = match request.text(&[name]) {
+        "" => return Err(ConfigError::Missing(name)),
+        text => text
+            .parse()
+            .map_err(|_| ConfigError::Invalid(format!("Param '{name}' is illegal, it must be a number.")))?,
+    };
     let history = request.catalog().config_history(&request.caller, &id)?;
     let canaries = request.catalog().canary_history(&request.caller, &id)?;
     let entries = entries_with_canaries(&history, &canaries);
     let found = entries.iter().find(|entry| matches(entry, wanted));
     Ok(found.map_or(Value::Null, |entry| describe(&id, entry, true)))
+}
+
+/// The field `extInfo`, a JSON object in a string. Tools restore these attributes with a rollback.
+fn extra_attributes(version: &Version) -> String {
+    let attributes = &version.attributes;
+    json!({"type": format_of(version), "c_desc": attributes.description, "config_tags": attributes.tags}).to_string()
 }
 
 fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
@@ -149,7 +163,8 @@ fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) ->
         "srcUser": entry.user,
         "opType": entry.operation,
         "publishType": entry.publish_type(),
-        "grayName": entry.gray_name,
+        "grayName": entry.gray_name.unwrap_or_default(),
+        "extInfo": extra_attributes(version),
         "createdTime": time,
         "lastModifiedTime": time,
         "encryptedDataKey": version.data_key,
@@ -159,7 +174,7 @@ fn describe(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) ->
 fn describe_v3(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool) -> Value {
     let version = entry.version;
     json!({
-        "id": entry.number,
+        "id": entry.number.to_string(),
         "namespaceId": id.namespace,
         "groupName": id.group,
         "dataId": id.data_id,
@@ -172,7 +187,8 @@ fn describe_v3(id: &ConfigId, entry: &NacosHistoryEntry<'_>, with_content: bool)
         "srcUser": entry.user,
         "opType": entry.operation,
         "publishType": entry.publish_type(),
-        "grayName": entry.gray_name,
+        "grayName": entry.gray_name.unwrap_or_default(),
+        "extInfo": extra_attributes(version),
         "createTime": entry.at,
         "modifyTime": entry.at,
     })

@@ -154,7 +154,7 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
         now.format("%Y%m%d%H%M%S")
     );
     let headers = [
-        (header::CONTENT_TYPE, "application/zip".to_owned()),
+        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
         (header::CONTENT_DISPOSITION, disposition),
     ];
     Ok((headers, zipped).into_response())
@@ -264,7 +264,7 @@ fn to_clone_request(
         let number = item.number.as_i64().or_else(|| item.number.as_str()?.parse().ok());
         let Some(original) = number.and_then(|number| by_number.get(&number)) else {
             let reason = format!("there is no configuration with the id {}", item.number);
-            return Err(TransferRejection::new(NOTHING_SELECTED, &reason));
+            return Err(TransferRejection::new(EMPTY_FILE, &reason));
         };
         let [group, key] = [&item.group, &item.key].map(|name| name.as_deref().filter(|name| !name.trim().is_empty()));
         let copy = config_id(&to, group.unwrap_or(&original.group), key.unwrap_or(&original.data_id))?;
