@@ -12,6 +12,7 @@ pub mod host;
 pub mod interop;
 pub mod live_rules;
 pub mod manual;
+pub mod nacos_comparison;
 pub mod scenario;
 pub mod sdk;
 pub mod sdk_drill;

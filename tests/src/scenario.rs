@@ -63,10 +63,14 @@ impl TestScenario {
 
     /// Reserves a loopback port and the port `apart` above it until the scenario ends.
     pub fn reserve_port_pair(&self, apart: u16) -> Result<u16> {
-        let (lower, upper) = ports::claim_pair(apart)?;
-        let number = lower.number();
-        let mut ports = self.ports.lock().unwrap_or_else(PoisonError::into_inner);
-        ports.extend([lower, upper]);
+        self.reserve_ports(&[0, apart])
+    }
+
+    /// Reserves the loopback ports at these distances from one port until the scenario ends, and returns the first.
+    pub fn reserve_ports(&self, offsets: &[u16]) -> Result<u16> {
+        let claims = ports::claim_group(offsets)?;
+        let number = claims.first().context("no port was asked for")?.number();
+        self.ports.lock().unwrap_or_else(PoisonError::into_inner).extend(claims);
         Ok(number)
     }
 

@@ -23,6 +23,8 @@ pub enum Tier {
     Releases,
     /// Tier 3: the original product in place of Orana, which proves the scenario itself.
     Upstream,
+    /// Tier 3: the Java Nacos server beside Orana, from `NACOS_JAR`.
+    Comparison,
     /// Tier 3: servers are killed many times.
     Kills,
     /// Tier 3: scenarios with their full sizes and durations.

@@ -27,6 +27,8 @@ pub(crate) enum NightlyPart {
     Releases,
     /// ZooKeeper, r-nacos or Eureka in place of Orana, which proves the scenarios themselves
     Upstream,
+    /// The same requests to Orana and to the Java Nacos server; NACOS_JAR names one or more of its jars
+    Comparison,
     /// Servers are killed up to 1,000 times; KILLS sets the number
     Kills,
     /// Scenarios with their full sizes and durations
@@ -85,6 +87,7 @@ fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
         NightlyPart::Chaos => return run_chaos(&["--for", "20m"].map(str::to_owned)),
         NightlyPart::Packages => return run_packages(topic),
         NightlyPart::Upgrades => return run_upgrades(topic),
+        NightlyPart::Comparison => return run_scenarios(&[&part.name()], topic),
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
         NightlyPart::Releases | NightlyPart::Upstream | NightlyPart::Endurance => install::rnacos()?,

@@ -17,6 +17,7 @@ mod leases;
 mod lifecycle;
 mod memory_limits;
 mod metrics;
+mod nacos_comparison;
 mod nacos_requests;
 mod nacos_setup;
 mod nacos_tools;

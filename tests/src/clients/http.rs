@@ -57,8 +57,32 @@ pub fn exchange(port: u16, request: &str) -> Result<String> {
     Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
+/// A whole response.
+#[derive(Debug)]
+pub struct HttpResponse {
+    /// Its status code.
+    pub status: u16,
+    head: String,
+    /// Its body, as it was sent.
+    pub body: Vec<u8>,
+}
+
+impl HttpResponse {
+    /// The first value of a header.
+    pub fn header(&self, name: &str) -> Option<&str> {
+        let mut headers = self.head.lines().filter_map(|line| line.split_once(':'));
+        let (_, value) = headers.find(|(other, _)| other.eq_ignore_ascii_case(name))?;
+        Some(value.trim())
+    }
+}
+
 /// Like [`request`], for bodies that are no texts.
 pub fn binary_request(port: u16, method: &str, path: &str, headers: &str, body: &[u8]) -> Result<(u16, Vec<u8>)> {
+    fetch(port, method, path, headers, body).map(|response| (response.status, response.body))
+}
+
+/// Like [`binary_request`], and keeps the headers of the response.
+pub fn fetch(port: u16, method: &str, path: &str, headers: &str, body: &[u8]) -> Result<HttpResponse> {
     let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
     let length = body.len();
@@ -68,8 +92,9 @@ pub fn binary_request(port: u16, method: &str, path: &str, headers: &str, body: 
     stream.read_to_end(&mut response)?;
     let end_of_head = response.windows(4).position(|bytes| bytes == b"\r\n\r\n");
     let body = response.split_off(end_of_head.context("a response without a header")? + 4);
-    let status = str::from_utf8(&response)?.split(' ').nth(1);
-    Ok((status.context("a response without a status")?.parse()?, body))
+    let head = String::from_utf8(response)?;
+    let status = head.split(' ').nth(1).context("a response without a status")?.parse()?;
+    Ok(HttpResponse { status, head, body })
 }
 
 /// The header of the result of [`multipart`].

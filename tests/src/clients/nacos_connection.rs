@@ -97,17 +97,20 @@ impl NacosConnection {
     /// Sends a request, and fails unless the server accepts it.
     pub fn call<R: NacosRequest>(&self, request: &R) -> Result<R::Response> {
         let payload = encode_request(request, self.headers.clone()).map_err(anyhow::Error::msg)?;
+        decode_response(&self.exchange(&payload)?).map_err(|error| anyhow::anyhow!("{}: {error:?}", R::KIND))
+    }
+
+    /// Sends any request, and returns the response as it is.
+    pub fn exchange(&self, payload: &Payload) -> Result<Payload> {
         let exchange = async {
             let mut requests = self.requests.clone().ready().await?;
             let (response, mut body) = requests.send_request(head("/Request/request")?, false)?;
-            body.send_data(frame(&payload), true)?;
+            body.send_data(frame(payload), true)?;
             let mut messages = response.await?.into_body();
             next_message(&mut messages, &mut BytesMut::new()).await
         };
-        let reply = self
-            .runtime
-            .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })??;
-        decode_response(&reply).map_err(|error| anyhow::anyhow!("{}: {error:?}", R::KIND))
+        self.runtime
+            .block_on(async { tokio::time::timeout(TIMEOUT, exchange).await })?
     }
 }
 

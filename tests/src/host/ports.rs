@@ -34,15 +34,13 @@ pub fn claim() -> Result<PortClaim> {
     search(try_claim)
 }
 
-/// Reserves a port and the port `apart` above it, for servers whose clients derive the second port from
-/// the first.
-pub fn claim_pair(apart: u16) -> Result<(PortClaim, PortClaim)> {
+/// Reserves the ports at these distances from one port, for servers that derive further ports from it.
+pub fn claim_group(offsets: &[u16]) -> Result<Vec<PortClaim>> {
     search(|number| {
-        if number + apart >= FIRST + COUNT {
+        if offsets.iter().any(|offset| number + offset >= FIRST + COUNT) {
             return Ok(None);
         }
-        let pair = try_claim(number)?.zip(try_claim(number + apart)?);
-        Ok(pair)
+        offsets.iter().map(|offset| try_claim(number + offset)).collect()
     })
 }
 

@@ -3,6 +3,7 @@
 pub(crate) mod embedded_server;
 pub mod eureka;
 pub mod health;
+pub mod java_nacos;
 pub mod kafka;
 pub mod keycloak;
 pub mod nacos_server;
