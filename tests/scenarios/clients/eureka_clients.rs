@@ -22,7 +22,7 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
     run_scenario("eureka-clients", 3, |scenario| {
         let mut server = EurekaServer::launch_subject(scenario)?;
         server.require_login()?;
-        let mut applications = start_applications(scenario, &server)?;
+        let mut applications = start_applications(scenario, &server.service_url())?;
         wait_for_everyone(&mut applications, "UP")?;
         if let Some(orana) = server.orana() {
             // A service of a script, which uses the HTTP API.
@@ -65,7 +65,7 @@ fn clients_find_each_other_through_a_restart_and_follow_an_operator() {
 fn a_client_has_its_latest_status_unless_an_operator_overrides_it() {
     run_scenario("eureka-own-status", 1, |scenario| {
         let server = EurekaServer::launch_orana(scenario)?;
-        let mut python = start_python(scenario, &server)?;
+        let mut python = start_python(scenario, &server.service_url())?;
         python.peer.wait_for("READY", START_TIMEOUT)?;
         let port = python.port;
         let mut report = |status: &str, expected: &str| {
@@ -92,7 +92,7 @@ fn a_real_server_passes_on_what_its_clients_do() {
             orana.port()
         );
         let original = EurekaServer::launch(scenario, &[&peer])?;
-        let mut python = start_python(scenario, &original)?;
+        let mut python = start_python(scenario, &original.service_url())?;
         let list = |wanted: &str| {
             eventually(REACTION_TIMEOUT, || {
                 let apps = orana.request("GET", "apps/", "")?;
@@ -115,8 +115,8 @@ fn a_real_server_passes_on_what_its_clients_do() {
 }
 
 /// A running application.
-struct EurekaApplication {
-    name: &'static str,
+pub(super) struct EurekaApplication {
+    pub(super) name: &'static str,
     port: u16,
     peer: InteropProcess,
 }
@@ -134,7 +134,7 @@ impl EurekaApplication {
     }
 
     /// Asks the client of the application for the instances of another one: `HOST PORT STATUS METADATA`.
-    fn instances(&mut self, of: &str) -> Result<Vec<String>> {
+    pub(super) fn instances(&mut self, of: &str) -> Result<Vec<String>> {
         self.peer.send_line(of)?;
         let mut instances = Vec::new();
         loop {
@@ -166,19 +166,19 @@ impl EurekaApplication {
 
 /// Starts all applications at once, in this order: Spring Cloud 2025 and 2021, Python, JavaScript. Only
 /// the part `releases` has Spring Cloud 2021.
-fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<Vec<EurekaApplication>> {
+pub(super) fn start_applications(scenario: &TestScenario, service_url: &str) -> Result<Vec<EurekaApplication>> {
     let node = NodeProgram {
         project: "eureka",
         script: "application.js",
     };
-    let mut applications = vec![start_spring(scenario, server, "spring2025", "eurekaclient")?];
+    let mut applications = vec![start_spring(scenario, service_url, "spring2025", "eurekaclient")?];
     if Tier::current() == Tier::Releases {
-        applications.push(start_spring(scenario, server, "spring2021", "eurekaclient2021")?);
+        applications.push(start_spring(scenario, service_url, "spring2021", "eurekaclient2021")?);
     }
     applications.extend([
-        start_python(scenario, server)?,
+        start_python(scenario, service_url)?,
         EurekaApplication::start(scenario, "node", &node, |port| {
-            vec![server.service_url(), port.to_string()]
+            vec![service_url.to_owned(), port.to_string()]
         })?,
     ]);
     for application in &mut applications {
@@ -189,7 +189,7 @@ fn start_applications(scenario: &TestScenario, server: &EurekaServer) -> Result<
 
 fn start_spring(
     scenario: &TestScenario,
-    server: &EurekaServer,
+    service_url: &str,
     name: &'static str,
     project: &'static str,
 ) -> Result<EurekaApplication> {
@@ -201,7 +201,7 @@ fn start_spring(
     EurekaApplication::start(scenario, name, &program, |port| {
         vec![
             format!("--server.port={port}"),
-            format!("--eureka.client.service-url.defaultZone={}", server.service_url()),
+            format!("--eureka.client.service-url.defaultZone={service_url}"),
             format!("--spring.application.name={name}"),
             "--spring.main.banner-mode=off".to_owned(),
             "--eureka.instance.hostname=127.0.0.1".to_owned(),
@@ -214,13 +214,13 @@ fn start_spring(
     })
 }
 
-fn start_python(scenario: &TestScenario, server: &EurekaServer) -> Result<EurekaApplication> {
+fn start_python(scenario: &TestScenario, service_url: &str) -> Result<EurekaApplication> {
     let program = PythonProgram {
         project: "eureka",
         script: "application.py",
     };
     EurekaApplication::start(scenario, "python", &program, |port| {
-        vec![server.service_url(), port.to_string()]
+        vec![service_url.to_owned(), port.to_string()]
     })
 }
 

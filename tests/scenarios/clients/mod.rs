@@ -19,6 +19,7 @@ mod nacos_sdks;
 mod nacos_watches;
 mod newest_dubbo;
 mod newest_nacos;
+mod recovery;
 mod rust_client;
 mod simple_registry;
 mod tls_clients;

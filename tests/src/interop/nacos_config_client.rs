@@ -19,6 +19,9 @@ const fn java(project: &'static str) -> JavaProgram {
     }
 }
 
+/// `nacos-client` 1.4, over HTTP with long polls.
+pub const JAVA_1: JavaProgram = java("nacos1");
+
 /// `nacos-client` 2.5, over gRPC.
 pub const JAVA_2: JavaProgram = java("nacos2");
 
@@ -121,7 +124,7 @@ impl NacosConfigClient {
         let found = self.peer.wait_until(WAIT_TIMEOUT, |line| {
             (line.trim_end() == wanted.trim_end()).then_some(())
         });
-        found.with_context(|| format!("{} did not receive `{wanted}`", self.peer.name()))
+        found.with_context(|| format!("{} did not receive `{wanted:.200}`", self.peer.name()))
     }
 
     fn answer(&mut self, start: &str) -> Result<String> {

@@ -1,8 +1,11 @@
 // Scenarios for the Go client github.com/go-zookeeper/zk: calls, watches and locks, with disconnects and
-// server restarts. With the arguments `ADDRESS login=USER:PASSWORD`, it only logs in and creates a node.
+// server restarts. With the arguments `ADDRESS login=USER:PASSWORD`, it logs in and creates a node,
+// and then reads each path on its standard input and prints `READ CHILDREN BYTES`.
 package main
 
 import (
+	"bufio"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -14,6 +17,15 @@ func createAsUser(address, login string) {
 	defer s.Close()
 	must("log in", s.AddAuth("digest", []byte(login)))
 	fmt.Println("CREATED", s.make("/go", 0))
+	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
+		data, _, dataErr := s.Get(input.Text())
+		children, _, childrenErr := s.Children(input.Text())
+		if err := errors.Join(dataErr, childrenErr); err != nil {
+			fmt.Printf("READ failed: %q\n", err)
+		} else {
+			fmt.Println("READ", len(children), len(data))
+		}
+	}
 }
 
 func main() {

@@ -5,6 +5,7 @@ import com.alibaba.nacos.api.config.ConfigService;
 import com.alibaba.nacos.api.config.listener.Listener;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.lang.reflect.Method;
 import java.util.Properties;
 import java.util.concurrent.Executor;
 
@@ -59,7 +60,10 @@ public final class NacosConfigPeer {
                 say("PUBLISHED " + configs.publishConfig(id, group, words[3]));
                 break;
             case "REPLACE":
-                say("PUBLISHED " + configs.publishConfigCas(id, group, words[3], words[4]));
+                // The client 1.4 lacks this method.
+                Class<?>[] types = {String.class, String.class, String.class, String.class};
+                Method replace = ConfigService.class.getMethod("publishConfigCas", types);
+                say("PUBLISHED " + replace.invoke(configs, id, group, words[3], words[4]));
                 break;
             case "GET":
                 say("TEXT " + text(configs.getConfig(id, group, TIMEOUT_MS)));
