@@ -1,5 +1,5 @@
-//! The one policy for how often the subscribers of a topic are told of its changes. A topic is a ZooKeeper directory, a
-//! Nacos service or a Eureka list. This file reads no clock.
+//! The one policy for how often the subscribers of a topic are told of its changes. A topic is a service directory in
+//! ZooKeeper, a Nacos service or a Eureka list. This file reads no clock.
 //!
 //! The first change goes out at once. A change that follows it within the topic's *window* waits for the end of that
 //! window, together with all others. The window is proportional to the cost of the previous push, and never exceeds

@@ -1,5 +1,5 @@
-//! Applies the [pacing policy](crate::pacing) to child events. Only the delivery of an event is delayed: it is queued
-//! at once, so it keeps its place among the other events and responses of its connection.
+//! Applies the [pacing policy](crate::pacing) to the child events of service directories. Only the delivery of an event
+//! is delayed: it is queued at once, so it keeps its place among the other events and responses of its connection.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::pacing::{PushCost, PushPacer, TopicPace};
 /// A client reads all children after an event, and the name of a Dubbo provider is about this long.
 const BYTES_PER_CHILD: usize = 400;
 
-/// The directories whose child watches have fired lately.
+/// The service directories whose child watches have fired lately.
 pub(super) struct BusyDirectories {
     pacer: Arc<PushPacer>,
     paces: HashMap<Box<str>, TopicPace, RandomState>,

@@ -62,7 +62,8 @@ pub(super) fn dispatch(
     table.notify(&receivers, &event, wakeups);
     if structural && path != "/" && table.is_watched(parent) {
         let one_shot = table.take_one_shot(parent, WatchKind::Child);
-        let hold_until = if one_shot.is_empty() {
+        // Outside a registry, a client may be waiting for this very event to get a lock or a queue item.
+        let hold_until = if one_shot.is_empty() || !change.is_in_service_directory() {
             None
         } else {
             let events = ChildEvents {

@@ -185,8 +185,8 @@ fn a_single_change_is_reported_at_once_and_frequent_ones_are_delayed() {
     let mut fixture = Fixture::new(50);
     let (observer, watches) = fixture.add_observer();
     let is_delayed = |fixture: &Fixture| {
-        watches.add("/a", WatchKind::Child);
-        fixture.change(ChangeKind::Created, "/a/x");
+        watches.add("/services/a", WatchKind::Child);
+        fixture.change(ChangeKind::Created, "/services/a/x");
         observer.0.lock().pop().expect("an event").2.is_some()
     };
     assert!(!is_delayed(&fixture), "the first change is reported at once");
@@ -197,10 +197,30 @@ fn a_single_change_is_reported_at_once_and_frequent_ones_are_delayed() {
 }
 
 #[test]
+fn only_the_events_of_service_directories_are_delayed() {
+    for (directory, is_delayed) in [
+        ("/dubbo/org.example.Greeter/providers", true),
+        ("/services/shop", true),
+        ("/semaphore/leases", false),
+        ("/services/shop/locks", false),
+    ] {
+        let mut fixture = Fixture::new(50);
+        let (observer, watches) = fixture.add_observer();
+        for child in ["x", "y"] {
+            watches.add(directory, WatchKind::Child);
+            fixture.change(ChangeKind::Created, &format!("{directory}/{child}"));
+            fixture.now += Duration::from_millis(10);
+        }
+        let (_, _, hold_until) = observer.0.lock().pop().expect("an event");
+        assert_eq!(hold_until.is_some(), is_delayed, "{directory}");
+    }
+}
+
+#[test]
 fn delayed_events_of_several_directories_are_due_together() {
     let mut fixture = Fixture::new(50);
     let (observer, watches) = fixture.add_observer();
-    let directories = ["/a", "/b", "/c"];
+    let directories = ["/services/a", "/services/b", "/services/c"];
     for directory in directories {
         watches.add(directory, WatchKind::Child);
         fixture.change(ChangeKind::Created, &format!("{directory}/x"));

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use crate::id::Zxid;
+use crate::path;
+use crate::registry::instance::is_service_directory;
 use crate::registry::registration::InstanceKind;
 use crate::tree::acl::SharedAcl;
 use crate::tree::node::{ArcBytes, TreeNode};
@@ -55,6 +57,12 @@ impl EntryChange {
 }
 
 impl TreeChange {
+    /// Whether the node's parent lists instances. Curator's service discovery can use any base path, so the node's own
+    /// class counts as well as the path.
+    pub fn is_in_service_directory(&self) -> bool {
+        self.entry.kind().is_some() || is_service_directory(path::parent(&self.path))
+    }
+
     pub(crate) fn with_data(self, data: &Option<ArcBytes>) -> TreeChange {
         TreeChange {
             data: NodeData(data.clone()),

@@ -51,15 +51,18 @@ fn open_session(state: &mut State) -> LeaseId {
     }
 }
 
-fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result<CommandEffect, RejectionReason> {
-    let write = WriteOp::CreateWithParents {
+fn create_action(node: &str, data: &str) -> CommandAction {
+    CommandAction::Write(WriteOp::CreateWithParents {
         path: node.into(),
         data: Some(data.into()),
         acl: vec![AclEntry::open()],
         lifetime: NodeLifetime::Ephemeral,
         siblings: Vec::new(),
-    };
-    apply(state, Some(session), CommandAction::Write(write))
+    })
+}
+
+fn create(state: &mut State, session: LeaseId, node: &str, data: &str) -> Result<CommandEffect, RejectionReason> {
+    apply(state, Some(session), create_action(node, data))
 }
 
 fn treatment_of(node: &str, data: &str) -> Result<Treatment, RejectionReason> {
@@ -144,6 +147,37 @@ fn the_urls_of_real_clients_are_registrations() {
         ),
     ] {
         assert_registration(&format!("{directory}/{}", percent::encode(url)), "");
+    }
+}
+
+#[test]
+fn an_instance_under_any_base_path_is_in_a_service_directory_and_a_lock_is_not() {
+    let instance = curator_instance("shop", "a1", &Value::Null).to_string();
+    for (node, is_instance) in [
+        ("/discovery/shop/a1", true),
+        ("/discovery/leader/lock-0000000001", false),
+    ] {
+        let mut state = State::new();
+        let session = open_session(&mut state);
+        let delete = CommandAction::Write(WriteOp::Delete {
+            path: node.into(),
+            version: -1,
+        });
+        for action in [create_action(node, &instance), delete] {
+            let command = Command {
+                issuer: Some(session),
+                ..Command::of_server(action)
+            };
+            let mut changes = Vec::new();
+            state.apply_command(&command, &mut changes);
+            let change = changes.iter().find(|change| &*change.path == node).expect("a change");
+            assert_eq!(
+                change.is_in_service_directory(),
+                is_instance,
+                "{:?} {node}",
+                change.kind
+            );
+        }
     }
 }
 
