@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [disks, namespaces, releases, upstream, kills, endurance, packages, upgrades, crates, simulation, chaos, fuzz]
+        part: [disks, namespaces, releases, upstream, suites, kills, endurance, packages, upgrades, crates, simulation, chaos, fuzz]
     steps:
       - uses: actions/checkout@v4
         with:

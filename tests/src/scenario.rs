@@ -117,27 +117,30 @@ impl Drop for TestScenario {
 /// # Panics
 /// If the scenario fails, like any test.
 pub fn run_scenario(name: &str, jvms: usize, test: impl FnOnce(&TestScenario) -> Result<()>) {
-    let outcome = TestScenario::start(name, jvms).and_then(|scenario| {
-        let start = Instant::now();
-        let outcome = test(&scenario);
-        eprintln!(
-            "scenario {name}: {} in {:.1} s",
-            if outcome.is_ok() { "passed" } else { "failed" },
-            start.elapsed().as_secs_f32()
-        );
-        match outcome {
-            Ok(()) => fs::remove_dir_all(&scenario.dir).context("cannot remove the directory of the scenario"),
-            Err(error) => {
-                eprintln!("{}", log_tails(&scenario.dir));
-                Err(error)
-            }
-        }
-    });
-    if let Err(error) = outcome {
+    if let Err(error) = try_scenario(name, jvms, test) {
         panic!(
             "scenario {name} failed: {}",
             error.chain().map(ToString::to_string).collect::<Vec<_>>().join(": ")
         );
+    }
+}
+
+/// Like [`run_scenario`], for a test that goes on after one of its scenarios has failed.
+pub(crate) fn try_scenario(name: &str, jvms: usize, test: impl FnOnce(&TestScenario) -> Result<()>) -> Result<()> {
+    let scenario = TestScenario::start(name, jvms)?;
+    let start = Instant::now();
+    let outcome = test(&scenario);
+    eprintln!(
+        "scenario {name}: {} in {:.1} s",
+        if outcome.is_ok() { "passed" } else { "failed" },
+        start.elapsed().as_secs_f32()
+    );
+    match outcome {
+        Ok(()) => fs::remove_dir_all(&scenario.dir).context("cannot remove the directory of the scenario"),
+        Err(error) => {
+            eprintln!("{}", log_tails(&scenario.dir));
+            Err(error)
+        }
     }
 }
 

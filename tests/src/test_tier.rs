@@ -25,6 +25,8 @@ pub enum Tier {
     Upstream,
     /// Tier 3: the Java Nacos server beside Orana, from `NACOS_JAR`.
     Comparison,
+    /// Tier 3: Curator's and ZooKeeper's own test suites.
+    Suites,
     /// Tier 3: servers are killed many times.
     Kills,
     /// Tier 3: scenarios with their full sizes and durations.

@@ -29,6 +29,8 @@ pub(crate) enum NightlyPart {
     Upstream,
     /// The same requests to Orana and to the Java Nacos server; NACOS_JAR names one or more of its jars
     Comparison,
+    /// Curator's and ZooKeeper's own test suites; CLASSES selects test classes
+    Suites,
     /// Servers are killed up to 1,000 times; KILLS sets the number
     Kills,
     /// Scenarios with their full sizes and durations
@@ -91,7 +93,7 @@ fn run_part(part: NightlyPart, topic: Option<&str>) -> Result<()> {
         NightlyPart::Crates => return package::make(),
         NightlyPart::Fuzz => return fuzz::run_targets(topic),
         NightlyPart::Releases | NightlyPart::Upstream | NightlyPart::Endurance => install::rnacos()?,
-        NightlyPart::Disks | NightlyPart::Namespaces | NightlyPart::Kills => {}
+        NightlyPart::Disks | NightlyPart::Namespaces | NightlyPart::Suites | NightlyPart::Kills => {}
     }
     doctor::require(RequiredBy::Nightly)?;
     run_scenarios(&[&part.name()], topic)

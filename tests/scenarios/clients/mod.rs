@@ -23,5 +23,6 @@ mod recovery;
 mod rust_client;
 mod simple_registry;
 mod tls_clients;
+mod upstream_suites;
 mod zkcli;
 mod zookeeper_java;

@@ -16,12 +16,17 @@ pub struct JvmPermits {
     _taken: Vec<File>,
 }
 
-/// Waits until `wanted` permits are free and acquires them, in the order of the requests.
-pub fn acquire(wanted: usize) -> Result<JvmPermits> {
-    let all = env::var("INTEROP_JVMS")
+/// The number of JVMs that may run at the same time.
+pub(crate) fn total() -> usize {
+    env::var("INTEROP_JVMS")
         .ok()
         .and_then(|text| text.parse().ok())
-        .unwrap_or(DEFAULT_PERMITS);
+        .unwrap_or(DEFAULT_PERMITS)
+}
+
+/// Waits until `wanted` permits are free and acquires them, in the order of the requests.
+pub fn acquire(wanted: usize) -> Result<JvmPermits> {
+    let all = total();
     ensure!(
         wanted <= all,
         "{wanted} JVM permits requested, but INTEROP_JVMS is {all}"

@@ -8,3 +8,4 @@ pub mod jvm_permits;
 pub mod nacos_config_client;
 pub mod nacos_sdk;
 pub mod program;
+pub mod upstream_suites;

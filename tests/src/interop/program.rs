@@ -88,6 +88,16 @@ impl JavaProgram {
         Ok(class_path(&self.built()?))
     }
 
+    /// Like [`JavaProgram::class_path`], but the project's classes replace library classes of the same name.
+    pub(crate) fn overriding_class_path(&self) -> Result<String> {
+        let built = self.built()?;
+        Ok(format!(
+            "{}:{}",
+            built.join("classes").display(),
+            built.join(LIBRARIES).display()
+        ))
+    }
+
     /// Builds the project and returns the path of one of the files that it depends on.
     pub fn dependency(&self, file: &str) -> Result<PathBuf> {
         Ok(self.built()?.join("lib").join(file))
