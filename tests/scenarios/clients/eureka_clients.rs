@@ -11,7 +11,7 @@ use orana_tests::{
     scenario::eventually, tier,
 };
 
-const START_TIMEOUT: Duration = Duration::from_secs(90);
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(90);
 const REACTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// The applications renew their leases every second, and a lease lasts twice this time.
 const LEASE_SECONDS: u64 = 5;
@@ -118,7 +118,7 @@ fn a_real_server_passes_on_what_its_clients_do() {
 pub(super) struct EurekaApplication {
     pub(super) name: &'static str,
     port: u16,
-    peer: InteropProcess,
+    pub(super) peer: InteropProcess,
 }
 
 impl EurekaApplication {
@@ -214,7 +214,7 @@ fn start_spring(
     })
 }
 
-fn start_python(scenario: &TestScenario, service_url: &str) -> Result<EurekaApplication> {
+pub(super) fn start_python(scenario: &TestScenario, service_url: &str) -> Result<EurekaApplication> {
     let program = PythonProgram {
         project: "eureka",
         script: "application.py",

@@ -34,6 +34,8 @@ const OTHER_MEMBERS: [usize; 2] = [1, 2];
 pub(super) enum Refusal {
     InvalidToken,
     ForbiddenKey,
+    /// The account can still read everything.
+    ForbiddenWrite,
     Overload,
     NoQuorum,
     StartingMember,
@@ -123,11 +125,8 @@ impl RecoveryFixture {
                 // The registrations from before must be gone, or they would pass for a recovery.
                 thread::sleep(REFUSAL_TIME);
             }
-            Refusal::ForbiddenKey => {
-                self.change_user(json!({"role": "client", "scopes": ["other*"]}))?;
-                thread::sleep(REFUSAL_TIME);
-                self.change_user(json!({"role": "client", "scopes": []}))?;
-            }
+            Refusal::ForbiddenKey => self.restrict_user(json!({"role": "client", "scopes": ["other*"]}))?,
+            Refusal::ForbiddenWrite => self.restrict_user(json!({"role": "reader", "scopes": []}))?,
             Refusal::Overload => self.starve_member()?,
             Refusal::NoQuorum => {
                 self.cluster.members.kill(&OTHER_MEMBERS)?;
@@ -143,6 +142,12 @@ impl RecoveryFixture {
             }
         }
         Ok(())
+    }
+
+    fn restrict_user(&self, binding: Value) -> Result<()> {
+        self.change_user(binding)?;
+        thread::sleep(REFUSAL_TIME);
+        self.change_user(json!({"role": "client", "scopes": []}))
     }
 
     fn change_user(&self, change: Value) -> Result<()> {
