@@ -454,14 +454,14 @@ fn a_change_and_the_events_keep_to_their_namespace() {
 }
 
 #[tier(basic)]
-fn operators_see_and_can_end_a_canary_release_whose_configuration_is_gone() {
+fn operators_see_and_can_end_a_canary_release_that_has_no_configuration() {
     run_scenario("truth-canary", 0, |scenario| {
         let Registry { api, nacos, .. } = &Registry::start(scenario, &[])?;
         let config = "/nacos/v1/cs/configs?group=G&dataId=cart";
         nacos.expect(200, &format!("POST {config}&content=all"), "")?;
         api.expect(422, "PUT /v1/configs/public/G/cart/canary?addresses=nonsense", "some")?;
-        api.expect(200, "PUT /v1/configs/public/G/cart/canary?addresses=127.0.0.1", "some")?;
         nacos.expect(200, &format!("DELETE {config}"), "")?;
+        nacos.expect(200, &format!("POST {config}&content=some&betaIps=127.0.0.1"), "")?;
 
         ensure_fields(&api.get("configs")?, json!({"configs": [{"data_id": "cart"}]}))?;
         ensure_fields(

@@ -107,17 +107,17 @@ fn rejected_changes_of_health_checks_leave_room_for_the_others() {
     run_scenario("full-state-checks", 0, |scenario| {
         let fixture = PermissionsFixture::start(scenario, &[&REMOTE[..], &[SMALL_STATE]].concat())?;
         let hog = fixture.add_user("hog", "operator", "")?;
+        let nacos = hog.http(hog.ports.nacos);
+        let service = format!("serviceName={}", "s".repeat(200));
+        nacos.expect(200, &format!("POST /nacos/v1/ns/service?{service}"), "")?;
         let mut session = hog.zookeeper()?;
         fill(&mut session)?;
 
         let checker = percent::encode(r#"{"type": "TCP"}"#);
-        let cluster = format!("clusterName=DEFAULT&checkPort=1&useInstancePort4Check=true&healthChecker={checker}");
-        let nacos = hog.http(hog.ports.nacos);
+        let check = format!("checkPort=1&useInstancePort4Check=true&healthChecker={checker}");
         for number in 0..300 {
-            let (_, response) = nacos.request(
-                &format!("PUT /nacos/v1/ns/cluster?serviceName=s{number:0200}&{cluster}"),
-                "",
-            )?;
+            let line = format!("PUT /nacos/v1/ns/cluster?{service}&clusterName=c{number}&{check}");
+            let (_, response) = nacos.request(&line, "")?;
             ensure!(response.to_string().contains("write rejected"), "{response}");
         }
 
