@@ -90,6 +90,23 @@ fn pruning_keeps_the_used_the_recent_and_the_newest_revision() {
 }
 
 #[tier(basic)]
+fn a_revision_is_in_use_even_if_its_instances_are_in_another_namespace() {
+    run_scenario("revisions-elsewhere", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        fill(&api, "dev")?;
+        for revision in ["a1", "a2", "a3"] {
+            publish(&api, "public", revision)?;
+        }
+
+        let pruned = api.command("config prune -n public --older-than 0s --dry-run")?;
+        ensure!(pruned.starts_with("a1/shop\nwould delete 1"), "{pruned}");
+        ensure!(api.command("config delete public/a2/shop").is_err());
+        Ok(())
+    });
+}
+
+#[tier(basic)]
 fn deleting_a_revision_that_is_in_use_needs_confirmation() {
     in_each_namespace("revisions-in-use", |api, namespace| {
         api.command(&format!("config delete {namespace}/a1/shop"))?;

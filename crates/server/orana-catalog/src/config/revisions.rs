@@ -77,10 +77,11 @@ impl ConfigWrite {
 }
 
 impl Snapshot {
-    /// The revisions that the instances in a namespace name, whether or not they are serving.
+    /// The revisions in a namespace that an instance names, whether or not it is serving. Instances of all namespaces
+    /// count, because Dubbo's metadata report can have another namespace than its registry.
     pub fn revisions_in_use(&self, namespace: &NamespaceId) -> BTreeSet<ConfigId> {
         let mut in_use = BTreeSet::new();
-        for service in self.services().filter(|service| service.id.namespace == *namespace) {
+        for service in self.services() {
             // A Spring application can name a revision at its web port, so the kind of the instance does not count.
             for instance in service.instances.iter().filter(|_| service.id.key().is_none()) {
                 for registration in &instance.registrations {
