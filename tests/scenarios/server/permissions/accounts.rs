@@ -1,7 +1,8 @@
 //! Logins, passwords, and what ends with an account.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_core::ServiceUrl;
@@ -307,5 +308,40 @@ fn only_the_address_of_a_guesser_is_delayed() {
             }
             Ok(())
         })
+    });
+}
+
+#[tier(basic)]
+fn udp_pushes_end_with_the_permission_to_read() {
+    run_scenario("permissions-udp", 0, |scenario| {
+        let fixture = PermissionsFixture::start(scenario, &[("anonymous", "none")])?;
+        let subscribe = |name: &str| {
+            let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0))?;
+            socket.set_read_timeout(Some(Duration::from_secs(1)))?;
+            let port = socket.local_addr()?.port();
+            let client = fixture.add_user(name, "client", "")?.http(fixture.ports.nacos);
+            let line = format!("GET /nacos/v1/ns/instance/list?serviceName=cart&udpPort={port}");
+            client
+                .with("User-Agent: Nacos-Java-Client:v1.4.7")
+                .expect(200, &line, "")?;
+            anyhow::Ok(socket)
+        };
+        let (kept, deleted, narrowed) = (subscribe("kept")?, subscribe("deleted")?, subscribe("narrowed")?);
+        let api = fixture.root.api();
+        ensure!(api.request("DELETE /v1/users/deleted", "")?.0 < 300);
+        api.expect(
+            200,
+            "PUT /v1/users/narrowed",
+            json!({"role": "client", "scopes": ["other*"]}),
+        )?;
+
+        let registration = "POST /nacos/v1/ns/instance?serviceName=cart&ip=127.0.0.1&port=80";
+        fixture.root.http(fixture.ports.nacos).expect(200, registration, "")?;
+
+        let mut packet = [0; 4096];
+        eventually(TIMEOUT, || Ok(kept.recv(&mut packet)?))?;
+        ensure!(deleted.recv(&mut packet).is_err(), "a deleted user got a push");
+        ensure!(narrowed.recv(&mut packet).is_err(), "a push left the user's scopes");
+        Ok(())
     });
 }

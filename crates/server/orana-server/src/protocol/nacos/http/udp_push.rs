@@ -67,6 +67,8 @@ pub(crate) struct UdpPushTask {
 struct PushClient {
     /// The end of its subscription.
     end: Instant,
+    /// The subscription also ends when the caller's permissions change. Its next question is then checked anew.
+    caller: Caller,
     _reservation: Reservation,
 }
 
@@ -221,6 +223,7 @@ impl UdpPushTask {
         let name_bytes = topic.service.directory().path.len() + topic.clusters.len();
         let client = PushClient {
             end: Instant::now() + SUBSCRIPTION_TIME,
+            caller: caller.clone(),
             _reservation: share.reserve_subscription(name_bytes).ok()?,
         };
         if let Some(clients) = self.clients.get_mut(topic) {
@@ -239,7 +242,7 @@ impl UdpPushTask {
             return Vec::new();
         };
         let now = Instant::now();
-        clients.retain(|_, client| client.end > now);
+        clients.retain(|_, client| client.end > now && client.caller.is_current());
         clients.keys().copied().collect()
     }
 }
