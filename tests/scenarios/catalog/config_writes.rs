@@ -1,11 +1,12 @@
 //! A write changes only what it names, and a data key stays with its content.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use orana_tests::clients::admin_client::{AdminClient, ensure_fields};
 use orana_tests::clients::raw_client::RawClient;
-use orana_tests::clients::requests;
+use orana_tests::clients::requests::{self, NodeMode};
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};
+use orana_wire::zookeeper::{ClientRequest, MultiOp};
 use serde_json::{Value, json};
 
 const CONFIG: &str = "configs/public/G/a";
@@ -193,6 +194,8 @@ fn publishing_the_ciphertext_of_the_canary_keeps_its_data_key() {
     });
 }
 
+type Deletion<'a> = &'a dyn Fn() -> Result<()>;
+
 #[tier(basic)]
 fn a_deletion_through_any_protocol_ends_the_canary_releases() {
     run_scenario("config-delete-canary", 0, |scenario| {
@@ -211,10 +214,24 @@ fn a_deletion_through_any_protocol_ends_the_canary_releases() {
             ensure!(session.call(&requests::delete("/dubbo/config/G/a"))?.is_ok());
             Ok(())
         };
-        let cases: [(&str, bool, &dyn Fn() -> Result<()>); 5] = [
+        let through_transaction = || {
+            let path = "/dubbo/config/G/a";
+            let steps = (
+                requests::delete(path),
+                requests::create(path, b"new", NodeMode::Persistent),
+            );
+            let (ClientRequest::Delete(delete), ClientRequest::Create(create)) = steps else {
+                bail!("unexpected requests");
+            };
+            let multi = ClientRequest::Multi(vec![MultiOp::Delete(delete), MultiOp::Create(create)]);
+            ensure!(RawClient::connect(ports.zookeeper, 30_000)?.call(&multi)?.is_ok());
+            Ok(())
+        };
+        let cases: [(&str, bool, Deletion<'_>); 6] = [
             ("Nacos", true, &through_nacos),
             ("the API", true, &through_api),
             ("ZooKeeper", true, &through_zookeeper),
+            ("a transaction that creates it again", true, &through_transaction),
             ("Nacos, with releases alone", false, &through_nacos),
             ("the API, with releases alone", false, &through_api),
         ];

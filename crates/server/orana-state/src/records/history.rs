@@ -167,7 +167,8 @@ impl State {
         let mut releases = Vec::new();
         for change in &changes[start..] {
             let had_content = change.kind != ChangeKind::Created && is_text(&change.path) && !change.data().is_empty();
-            if had_content && self.stored_text(&change.path).is_empty() {
+            // A ZooKeeper transaction can delete a config and create it again.
+            if had_content && (change.kind == ChangeKind::Deleted || self.stored_text(&change.path).is_empty()) {
                 releases.extend(self.releases_of(&change.path));
             }
         }
