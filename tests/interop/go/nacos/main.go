@@ -76,7 +76,7 @@ func connect(address string, options map[string]string) (naming_client.INamingCl
 func execute(naming naming_client.INamingClient, word, service string, rest []string) error {
 	switch word {
 	case "REGISTER":
-		_, err := naming.RegisterInstance(vo.RegisterInstanceParam{
+		accepted, err := naming.RegisterInstance(vo.RegisterInstanceParam{
 			ServiceName: service,
 			Ip:          rest[0],
 			Port:        number(rest[1]),
@@ -86,15 +86,15 @@ func execute(naming naming_client.INamingClient, word, service string, rest []st
 			Healthy:     true,
 			Ephemeral:   true,
 		})
-		return answer(err, "REGISTERED")
+		return answerIfAccepted(accepted, err, "REGISTERED")
 	case "DEREGISTER":
-		_, err := naming.DeregisterInstance(vo.DeregisterInstanceParam{
+		accepted, err := naming.DeregisterInstance(vo.DeregisterInstanceParam{
 			ServiceName: service,
 			Ip:          rest[0],
 			Port:        number(rest[1]),
 			Ephemeral:   true,
 		})
-		return answer(err, "DEREGISTERED")
+		return answerIfAccepted(accepted, err, "DEREGISTERED")
 	case "SUBSCRIBE":
 		err := naming.Subscribe(&vo.SubscribeParam{
 			ServiceName: service,
@@ -134,6 +134,14 @@ func answer(err error, line string) error {
 		printLine("%s", line)
 	}
 	return err
+}
+
+// The client reports a refusal as false, without an error.
+func answerIfAccepted(accepted bool, err error, line string) error {
+	if err == nil && !accepted {
+		return fmt.Errorf("the server refused the request")
+	}
+	return answer(err, line)
 }
 
 func ports(instances []model.Instance) string {
