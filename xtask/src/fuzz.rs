@@ -9,7 +9,7 @@ use crate::{install, paths};
 
 /// Crates with fuzz targets. The names of the targets are unique over all of them.
 const CRATES: [&str; 3] = [
-    "crates/server/orana-state/fuzz",
+    "crates/kernel/state/fuzz",
     "crates/shared/orana-wire/fuzz",
     "crates/sdk/orana-discovery/fuzz",
 ];

@@ -14,7 +14,7 @@ use crate::cargo_command::{self, run};
 use crate::doctor::{self, RequiredBy};
 use crate::{dist, fuzz, install, package, paths};
 
-const GOLDEN_DATA: &str = "crates/orana-cli/tests/golden/0.1.0.tar.gz";
+const GOLDEN_DATA: &str = "crates/app/orana-cli/tests/golden/0.1.0.tar.gz";
 
 /// The parts of tier 3. Each one runs alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -88,7 +88,7 @@ fn every_http_route_needs_its_role() {
             .collect::<Result<_>>()?;
         let pages = "/ /search /services /services/a /applications /addresses/a /rules /configs /change /monitor /cluster /clients /tree /access";
         let mut closed: BTreeSet<_> = pages.split(' ').chain(["/metrics"]).map(str::to_owned).collect();
-        collect_paths(&paths::repository().join("crates/server/orana-server/src"), &mut closed)?;
+        collect_paths(&paths::repository().join("crates/app/orana-server/src"), &mut closed)?;
         // Nacos clients get their token here.
         closed.remove("/nacos/v1/auth/login");
         // They need the list of members before they can log in.

@@ -149,7 +149,7 @@ fn every_route_is_compared() {
         let table = RouteTable::load()?;
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let port = cluster.ports[0].nacos;
-        let sources = paths::repository().join("crates/server/orana-server/src");
+        let sources = paths::repository().join("crates/app/orana-server/src");
         let mut candidates = BTreeSet::new();
         for directory in ["protocol/nacos", "http"] {
             paths_in_sources(&sources.join(directory), &mut candidates)?;

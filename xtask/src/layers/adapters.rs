@@ -9,7 +9,7 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 use crate::paths;
 
-const ADAPTERS: &str = "crates/server/orana-server/src/protocol";
+const ADAPTERS: &str = "crates/app/orana-server/src/protocol";
 
 pub(super) fn check() -> Result<()> {
     let root = paths::repository().join(ADAPTERS);

@@ -10,7 +10,7 @@ use anyhow::Result;
 use super::paths_below;
 use crate::paths;
 
-const CONSOLE_MESSAGES: &str = "crates/server/orana-console/locales";
+const CONSOLE_MESSAGES: &str = "crates/app/orana-console/locales";
 
 const GENERATED_PAGES: [&str; 4] = [
     "docs/reference/api.md",

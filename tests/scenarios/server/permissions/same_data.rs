@@ -142,7 +142,7 @@ impl RouteWalk<'_> {
     fn search_for_leaks(&mut self, row: AccountRow, client: PermissionsClient, kinds: &[SubjectKind]) -> Result<()> {
         let mut templates = BTreeSet::new();
         collect_paths(
-            &paths::repository().join("crates/server/orana-server/src"),
+            &paths::repository().join("crates/app/orana-server/src"),
             &mut templates,
         )?;
         templates.retain(|path| !path.starts_with("/v1/") && !path.contains('?'));

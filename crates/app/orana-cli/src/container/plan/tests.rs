@@ -259,7 +259,7 @@ fn only_a_closed_server_prints_both_ways_to_start() {
 fn the_containerfile_matches_the_entry_point() {
     use crate::container::{ENTRY_POINT, HOME, USER};
 
-    let file = include_str!("../../../../../deploy/Containerfile");
+    let file = include_str!("../../../../../../deploy/Containerfile");
     assert!(file.contains(&format!("ENTRYPOINT [\"/usr/local/bin/orana\", \"{ENTRY_POINT}\"]")));
     assert!(file.contains(&format!("--uid {USER} --gid {USER} --home-dir {HOME} ")));
     for data in DATA_DIRECTORIES {

@@ -279,10 +279,10 @@ pub(super) mod tests {
         }
     }
 
-    /// The Rust code in a file or directory below `crates/server`, without its tests. Routers cannot list their routes, so
+    /// The Rust code in a file or directory below `crates/`, without its tests. Routers cannot list their routes, so
     /// the coverage tests read them there.
     pub(crate) fn server_source(path: impl AsRef<Path>) -> String {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates").join(path);
         if path.file_stem().is_some_and(|name| name == "tests") {
             return String::new();
         }

@@ -9,8 +9,8 @@ use crate::running::Server;
 use crate::scripted::orana;
 
 fn repository() -> &'static Path {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
-    crates.and_then(Path::parent).expect("the repository")
+    let mut ancestors = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
+    ancestors.nth(3).expect("the repository")
 }
 
 fn read(name: &str) -> String {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 /// Reads a file of the repository.
 pub(crate) fn read(path: &str) -> String {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(path);
     fs::read_to_string(&file).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
@@ -43,8 +43,8 @@ fn the_page_about_operations_quotes_messages_of_the_server() {
         read("docs/operate/troubleshoot-connections.md"),
     ];
     let mut all = String::new();
-    for name in ["server/orana-member", "shared/orana-tls", "server/orana-server"] {
-        let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crates");
+    for name in ["kernel/member", "shared/orana-tls", "app/orana-server"] {
+        let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         sources(&crates.join(name).join("src"), &mut all);
     }
     let blocks = blocks(&pages.concat(), "text");

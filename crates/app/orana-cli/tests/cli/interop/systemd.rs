@@ -6,7 +6,7 @@ use std::process::Command;
 #[test]
 #[ignore = "needs systemd-analyze; run `cargo xtask interop`"]
 fn systemd_accepts_the_unit() {
-    let unit = include_str!("../../../../../deploy/orana.service");
+    let unit = include_str!("../../../../../../deploy/orana.service");
     assert!(unit.contains("ExecStart=/usr/local/bin/orana server "));
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("orana.service");

@@ -97,7 +97,7 @@ fn built_definition() -> Command {
 
 #[test]
 fn every_quoted_command_exists() {
-    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let mut files = Vec::new();
     for name in SEARCHED.split(' ') {
         collect_files(repository.join(name), &mut files);

@@ -9,7 +9,7 @@ use crate::scripted::orana;
 const SOURCE: &str = concat!(
     "zookeeper-data:",
     env!("CARGO_MANIFEST_DIR"),
-    "/../shared/orana-wire/tests/golden/zookeeper-data/3.9"
+    "/../../shared/orana-wire/tests/golden/zookeeper-data/3.9"
 );
 
 #[test]

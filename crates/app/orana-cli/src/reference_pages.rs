@@ -12,7 +12,7 @@ const UPDATE_COMMAND: &str = "UPDATE_SNAPSHOTS=1 cargo test reference_pages";
 
 fn reference_file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../docs/reference")
+        .join("../../../docs/reference")
         .join(name)
 }
 

@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn every_path_is_attacked() {
-        let source = server_source("orana-server/src/protocol/nacos");
+        let source = server_source("app/orana-server/src/protocol/nacos");
         let literals = source
             .split(".route(")
             .skip(1)
@@ -301,7 +301,7 @@ mod tests {
 
     #[test]
     fn every_grpc_request_is_attacked() {
-        let source = server_source("../shared/orana-wire/src/nacos");
+        let source = server_source("shared/orana-wire/src/nacos");
         let literals = source.split('"').filter(|text| text.chars().all(char::is_alphabetic));
         let kinds = Vec::from_iter(literals.filter(|text| text.ends_with("Request") && *text != "Request"));
         assert!(kinds.len() > 10, "the requests are declared in another way now");

@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn every_section_exists_in_the_manual() {
-        let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(PAGE)).unwrap();
+        let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(PAGE)).unwrap();
         let headings = page.lines().filter_map(|line| line.strip_prefix("## "));
         let anchors: Vec<String> = headings.map(|text| text.to_lowercase().replace(' ', "-")).collect();
         for section in [

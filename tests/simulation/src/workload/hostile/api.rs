@@ -199,7 +199,7 @@ mod tests {
     #[test]
     fn the_vocabulary_can_name_the_subject_of_every_route() {
         let openapi: Value =
-            serde_json::from_str(include_str!("../../../../../../docs/reference/openapi.json")).unwrap();
+            serde_json::from_str(include_str!("../../../../../docs/reference/openapi.json")).unwrap();
         let (routes, words) = (routes(&openapi), vocabulary());
         assert!(FAVORITES.iter().all(|route| routes.contains(route)));
         for (method, path) in routes {
@@ -230,7 +230,7 @@ mod tests {
     fn every_section_of_the_console_is_visited() {
         // These have no page of their own, or need no login.
         let exempt = ["login", "change", "instances"];
-        for arm in server_source("orana-console/src/pages/mod.rs")
+        for arm in server_source("app/orana-console/src/pages/mod.rs")
             .lines()
             .filter(|line| line.contains("=> Box::pin("))
         {
