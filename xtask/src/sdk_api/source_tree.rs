@@ -45,11 +45,9 @@ impl SourceTree {
             let Item::Mod(child) = item else { continue };
             let name = child.ident.to_string();
             let child_folder = folder.join(&name);
-            let file = child_folder.with_extension("rs");
             let child_items = match child.content.take() {
                 Some((_, inline)) => inline,
-                None if file.exists() => parse(&file)?,
-                None => parse(&child_folder.join("mod.rs"))?,
+                None => parse(&child_folder.with_extension("rs"))?,
             };
             self.add_module(joined(&path, &name), child_items, &child_folder)?;
         }

@@ -230,7 +230,7 @@ mod tests {
     fn every_section_of_the_console_is_visited() {
         // These have no page of their own, or need no login.
         let exempt = ["login", "change", "instances"];
-        for arm in server_source("app/orana-console/src/pages/mod.rs")
+        for arm in server_source("app/orana-console/src/pages.rs")
             .lines()
             .filter(|line| line.contains("=> Box::pin("))
         {
