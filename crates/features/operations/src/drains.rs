@@ -46,7 +46,7 @@ use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
-pub(crate) use followers::FollowerContacts;
+pub(crate) use followers::{FollowerContacts, FollowersQuery};
 pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;

@@ -21,11 +21,10 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 
 use crate::fair_share::truncate_fairly;
-use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
 
-pub(crate) use deliveries::DeliveryLog;
-pub(crate) use member_log::{MemberLog, Standing};
+pub(crate) use deliveries::{DeliveriesQuery, DeliveryLog};
+pub(crate) use member_log::{MemberEventsQuery, MemberLog, Standing};
 pub(crate) use store::{EventLog, EventQuery, StoredEvent, numbered_files};
 pub(crate) use timeline::type_of_change;
 
@@ -163,7 +162,8 @@ impl Operations {
             .collect();
         let limit = query.limit;
         let is_shared = query.limit_of_a_share.is_some();
-        let mut entries: Vec<StoredEvent<String>> = self.ask_members(&MemberQuery::Events(query)).await;
+        // Each member records the events of the replicated log, so the others only fill the gaps of this one.
+        let mut entries = Vec::from_iter(self.member.ask(&query).await.partial().flatten());
         entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
         if !caller.overrides_acls() {
             let state = self.member.clone_state();

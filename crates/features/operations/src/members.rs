@@ -1,66 +1,27 @@
 //! Joins the data that each member keeps for itself: events, statistics and load.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
-use orana_member::peer::CallError;
-use orana_member::{CALL_TIMEOUT, MemberQueryHandler, MemberSummary, StateCheck, wall_time};
-use serde::de::DeserializeOwned;
+use orana_member::{MemberQuery, MemberSummary, QueryEncoding, StateCheck, wall_time};
 use serde::{Deserialize, Serialize};
 
-use crate::events::EventQuery;
+use crate::drains::FollowersQuery;
+use crate::events::{DeliveriesQuery, EventQuery, MemberEventsQuery};
+use crate::metric_history::HistoryQuery;
 use crate::monitor::SeriesQuery;
+use crate::sites::LinkStatusQuery;
 use crate::{OperationResult, Operations};
 
-/// The topic of the questions of this crate to other members.
-pub(crate) const TOPIC: &str = "operations";
-
-/// A question to each member. The answer is a JSON array.
 #[derive(Serialize, Deserialize)]
-pub(crate) enum MemberQuery {
-    Events(EventQuery),
-    /// The deliveries of the changes with these revisions.
-    Deliveries(BTreeSet<i64>),
-    MemberEvents,
-    Series(SeriesQuery),
-    Load,
-    /// Only the leader answers with a row.
-    SiteLinks,
-    /// The sites that follow this one, with their reports on the drain with this revision.
-    Followers(Option<i64>),
-    /// Only the member with this id answers with a row.
-    History(String),
-}
-
-#[derive(Serialize, Deserialize)]
-struct LoadReport {
+pub(crate) struct LoadReport {
     id: String,
     #[serde(flatten)]
     load: MemberLoad,
-}
-
-impl MemberQueryHandler for Operations {
-    fn respond(&self, question: &[u8]) -> Result<Vec<u8>, CallError> {
-        let rows = match serde_json::from_slice(question).map_err(CallError::invalid_message)? {
-            MemberQuery::Events(query) => serde_json::to_vec(&self.event_log.search(&query)),
-            MemberQuery::Deliveries(revisions) => serde_json::to_vec(&self.deliveries.find(&revisions)),
-            MemberQuery::MemberEvents => serde_json::to_vec(&self.member_log.events(&self.own_name())),
-            MemberQuery::Series(query) => serde_json::to_vec(&self.statistics.query(&query)),
-            MemberQuery::SiteLinks => serde_json::to_vec(self.link_statuses().as_slice()),
-            MemberQuery::Followers(drain) => serde_json::to_vec(&self.followers.heard(drain, wall_time())),
-            MemberQuery::Load => serde_json::to_vec(&[self.load()]),
-            MemberQuery::History(member) => {
-                let is_asked = self.member.status().member.to_string() == member;
-                serde_json::to_vec(&Vec::from_iter(is_asked.then(|| self.own_history())))
-            }
-        };
-        rows.map_err(CallError::invalid_message)
-    }
 }
 
 /// The role of a member in answers of the API.
@@ -98,7 +59,37 @@ fn resident_bytes() -> Option<u64> {
     Some(kibibytes << 10)
 }
 
+/// Asks a member for its load.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LoadQuery;
+
+impl MemberQuery for LoadQuery {
+    const NAME: &'static str = "load";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = LoadReport;
+}
+
 impl Operations {
+    pub(crate) fn answer_members(self: &Arc<Self>) {
+        let member = &self.member;
+        member.answer(self, |this, query: EventQuery| Ok(this.event_log.search(&query)));
+        member.answer(self, |this, DeliveriesQuery(revisions)| {
+            Ok(this.deliveries.find(&revisions))
+        });
+        member.answer(self, |this, MemberEventsQuery| {
+            Ok(this.member_log.events(&this.own_name()))
+        });
+        member.answer(self, |this, query: SeriesQuery| Ok(this.statistics.query(&query)));
+        member.answer(self, |this, LinkStatusQuery| Ok(this.link_statuses()));
+        member.answer(self, |this, FollowersQuery(drain)| {
+            Ok(this.followers.heard(drain, wall_time()))
+        });
+        member.answer(self, |this, LoadQuery| Ok(this.load()));
+        member.answer(self, |this, HistoryQuery(id)| {
+            Ok((this.member.status().member.to_string() == id).then(|| this.own_history()))
+        });
+    }
+
     /// Lists the members with their load.
     #[expect(clippy::disallowed_methods, reason = "reads only the time of the last backup")]
     pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> OperationResult<ClusterHealth> {
@@ -117,10 +108,9 @@ impl Operations {
     }
 
     pub(crate) async fn describe_members(&self) -> Vec<MemberHealth> {
-        let (report, loads) = tokio::join!(
-            self.member.cluster_report(),
-            self.ask_members::<LoadReport>(&MemberQuery::Load)
-        );
+        let (report, loads) = tokio::join!(self.member.cluster_report(), self.member.ask(&LoadQuery));
+        // The load of a silent member has no values, which the API shows as unknown.
+        let loads = Vec::from_iter(loads.partial());
         let describe = |member: &MemberSummary| {
             let id = member.member.to_string();
             let reported = loads.iter().find(|reported| reported.id == id);
@@ -162,30 +152,6 @@ impl Operations {
             .into_iter()
             .find(|(report, _)| report.member == id);
         self.member_name(&own.map(|(_, addresses)| addresses.peer).unwrap_or_default())
-    }
-
-    /// The rows of all members that answer.
-    pub(crate) async fn ask_members<T: DeserializeOwned>(&self, query: &MemberQuery) -> Vec<T> {
-        self.ask_members_within(query, CALL_TIMEOUT).await
-    }
-
-    /// The rows of this member, and of the others that answer within `timeout`.
-    pub(crate) async fn ask_members_within<T: DeserializeOwned>(
-        &self,
-        query: &MemberQuery,
-        timeout: Duration,
-    ) -> Vec<T> {
-        // All keys are texts, and writing to memory cannot fail.
-        let question = serde_json::to_vec(query).unwrap_or_default();
-        let mut rows = Vec::new();
-        let responses = self.member.query_members_within(TOPIC, &question, timeout).await;
-        for response in responses.into_iter().flat_map(|response| response.result) {
-            match serde_json::from_slice::<Vec<T>>(&response) {
-                Ok(more) => rows.extend(more),
-                Err(error) => tracing::debug!(%error, "cannot read the response of a member; its version may differ"),
-            }
-        }
-        rows
     }
 
     fn load(&self) -> LoadReport {

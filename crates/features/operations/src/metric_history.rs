@@ -10,9 +10,9 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::ClientScope;
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
-use orana_member::{DurationCounts, wall_time};
+use orana_member::{DurationCounts, MemberQuery, QueryEncoding, wall_time};
+use serde::{Deserialize, Serialize};
 
-use crate::members::MemberQuery;
 use crate::{OperationError, OperationResult, Operations};
 
 const STEP: Duration = Duration::from_secs(10);
@@ -53,6 +53,16 @@ struct MetricReading {
     flushes: DurationCounts,
     commits: DurationCounts,
     clients: BTreeMap<String, usize>,
+}
+
+/// Asks the member with this ID for its history. The other members answer `None`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct HistoryQuery(pub(crate) String);
+
+impl MemberQuery for HistoryQuery {
+    const NAME: &'static str = "metric-history";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Option<MetricHistory>;
 }
 
 impl SampleRing {
@@ -105,8 +115,8 @@ impl Operations {
             let cause = message!(UnknownMember, "the cluster has no such member");
             return Err(OperationError::not_found(cause));
         }
-        let mut responses = self.ask_members::<MetricHistory>(&MemberQuery::History(member)).await;
-        responses.pop().ok_or_else(|| {
+        let answers = self.member.ask(&HistoryQuery(member)).await;
+        answers.partial().flatten().next().ok_or_else(|| {
             let cause = message!(UnresponsiveMember, "this member is not responding");
             OperationError::new(ProblemCode::Unavailable, cause)
         })

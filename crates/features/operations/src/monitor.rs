@@ -30,7 +30,6 @@ pub(crate) use service::is_monitor_interface;
 pub use service::serve_monitor;
 pub(crate) use store::SeriesStore;
 
-use crate::members::MemberQuery;
 use crate::reuse::reuse_time;
 use crate::{OperationResult, Operations};
 
@@ -39,6 +38,13 @@ const INCOMPLETE_MINUTES: u32 = 2;
 
 /// The calls of each group, by the first minute of their step.
 type PointsByName = BTreeMap<String, BTreeMap<u32, CallTotals>>;
+
+/// The result of a [`SeriesQuery`] for the whole cluster.
+struct Statistics {
+    points: PointsByName,
+    /// Whether all members have answered.
+    is_complete: bool,
+}
 
 /// The calls of the last complete minute, for the rows of a list. They come from the reports only, so that no
 /// list waits for Prometheus.
@@ -98,10 +104,16 @@ impl CallRates {
 }
 
 impl Operations {
+    /// The points for a chart or a table, without the reports that a silent member has received.
+    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<PointsByName> {
+        Ok(self.read_statistics(query, prometheus).await?.points)
+    }
+
     /// Both sides report each call, so they are never added. Without a side in the query, the reports of
     /// consumers count only if providers have sent none.
-    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<PointsByName> {
+    async fn read_statistics(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<Statistics> {
         let mut joined = PointsByName::new();
+        let mut is_complete = true;
         for is_consumer in query.is_consumer.map_or(vec![false, true], |side| vec![side]) {
             let query = SeriesQuery {
                 is_consumer: Some(is_consumer),
@@ -109,7 +121,11 @@ impl Operations {
             };
             let points: Vec<SeriesPoint> = match prometheus {
                 Some(url) => prometheus::query(url.expose(), &query).await?,
-                None => self.ask_members(&MemberQuery::Series(query)).await,
+                None => {
+                    let answers = self.member.ask(&query).await;
+                    is_complete &= answers.silent.is_empty();
+                    answers.partial().flatten().collect()
+                }
             };
             for (name, minute, totals) in points {
                 joined.entry(name).or_default().entry(minute).or_default().add(&totals);
@@ -118,10 +134,14 @@ impl Operations {
                 break;
             }
         }
-        Ok(joined)
+        Ok(Statistics {
+            points: joined,
+            is_complete,
+        })
     }
 
-    /// The calls of the last minute at a host or an address. `None` if it has not reported for an hour.
+    /// The calls of the last minute at a host or an address. `None` if it has not reported for an hour, or if a
+    /// member that may have its latest reports is silent.
     pub(crate) async fn calls_at(&self, address: &str) -> Option<u64> {
         let now = minute_of(wall_time());
         let query = SeriesQuery {
@@ -131,7 +151,8 @@ impl Operations {
             step: 1,
             ..SeriesQuery::default()
         };
-        let (_, points) = self.read_points(&query, None).await.ok()?.pop_first()?;
+        let mut statistics = self.read_statistics(&query, None).await.ok()?;
+        let (_, points) = statistics.points.pop_first().filter(|_| statistics.is_complete)?;
         let latest = points.range(now - INCOMPLETE_MINUTES..).next_back();
         Some(latest.map_or(0, |(_, totals)| totals.calls))
     }

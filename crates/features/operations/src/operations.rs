@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind, Role};
@@ -12,7 +12,7 @@ use orana_catalog::Catalog;
 use orana_core::Secret;
 use orana_member::panic_policy::spawn_blocking;
 use orana_member::supervisor::Supervisor;
-use orana_member::{MemberHandle, MemberQueryHandler, wall_time};
+use orana_member::{MemberHandle, wall_time};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
 use tokio::sync::watch;
@@ -30,7 +30,7 @@ use crate::paging::PageSelector;
 use crate::reuse::MAX_REUSE_TIME;
 use crate::server_problems::ProblemStarts;
 use crate::sites::SiteLinks;
-use crate::{OperationError, OperationResult, members};
+use crate::{OperationError, OperationResult};
 
 /// How often the event log is asked whether it has enough to write.
 const EVENTS_INTERVAL: Duration = Duration::from_millis(50);
@@ -137,8 +137,7 @@ impl Operations {
             protocol_load,
             stopping,
         });
-        let handler = Arc::downgrade(&operations) as Weak<dyn MemberQueryHandler>;
-        operations.member.set_query_handler(members::TOPIC, handler);
+        operations.answer_members();
         operations.member.add_instance_observer(operations.event_log.clone());
         operations.member.add_instance_observer(operations.deliveries.clone());
         operations

@@ -32,13 +32,13 @@ use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
 
 use self::connection::SiteConnection;
-pub(crate) use self::connection::printable;
 use self::follower::LinkStatus;
-pub(crate) use self::settings::MAX_KEEP;
-pub(crate) use self::supervisor::SiteLinks;
-use crate::members::MemberQuery;
 use crate::operations::record_change;
 use crate::{OperationError, OperationResult, Operations};
+
+pub(crate) use self::connection::printable;
+pub(crate) use self::settings::MAX_KEEP;
+pub(crate) use self::supervisor::{LinkStatusQuery, SiteLinks};
 
 /// Each link has a task, connections and series of metrics.
 const MAX_LINKS: usize = 32;
@@ -233,7 +233,7 @@ impl Operations {
         }
         let statuses = match self.link_statuses() {
             Some(statuses) => Some(statuses),
-            None => self.ask_members::<Vec<LinkStatus>>(&MemberQuery::SiteLinks).await.pop(),
+            None => self.member.ask(&LinkStatusQuery).await.partial().flatten().last(),
         };
         self.blocking(move |operations| {
             let state = operations.member.clone_state();

@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
-use orana_member::{MemberError, MemberHandle, MemberQueryHandler};
+use orana_member::{MemberError, MemberHandle};
 use orana_state::{AccountId, Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
 use tokio::sync::{Semaphore, watch};
 
-use crate::deregistration::{self, WithdrawalHistory};
+use crate::deregistration::WithdrawalHistory;
 use crate::feed::ChangeFeed;
 use crate::health_check::ProbeSlots;
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
-use crate::subscriber::{self, ListReads, SubscriberSource};
+use crate::subscriber::{ListReads, SubscriberSource};
 use crate::{CatalogError, Listing};
 
 /// Maximum number of attempts of a write if other clients change the same record.
@@ -103,10 +103,8 @@ impl Catalog {
             config,
             feed,
         });
-        let handler = Arc::downgrade(&catalog) as Weak<dyn MemberQueryHandler>;
-        catalog.member.set_query_handler(subscriber::TOPIC, handler);
-        let withdrawals = Arc::downgrade(&catalog.withdrawals) as Weak<dyn MemberQueryHandler>;
-        catalog.member.set_query_handler(deregistration::TOPIC, withdrawals);
+        catalog.answer_subscriber_queries();
+        catalog.member.answer(&catalog.withdrawals, WithdrawalHistory::respond);
         catalog
     }
 

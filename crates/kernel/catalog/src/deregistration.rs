@@ -13,7 +13,7 @@ use orana_state::{ClientInstance, LeaseId, RegistrationKey, ServiceDirectory, St
 
 pub use decision::{Holder, NotOwner, Requester};
 pub use history::ClientFingerprint;
-pub(crate) use history::{TOPIC, WithdrawalHistory};
+pub(crate) use history::WithdrawalHistory;
 
 use crate::{Author, Catalog, CatalogError, Instance, Listing, Registration};
 use history::{WithdrawalId, Withdrawn};

@@ -13,19 +13,16 @@ use std::time::{Duration, Instant};
 use orana_access::ProtocolKind;
 use orana_core::ServiceSelector;
 use orana_core::registry::tree;
-use orana_member::MemberQueryHandler;
 use orana_member::peer::CallError;
+use orana_member::{MemberAnswer, MemberQuery};
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 use self::clients::{ClientCollector, ClientScope};
-pub use self::index::SubscriberIndex;
-pub use self::list_reads::{ListRead, ListReads};
 use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 
-/// The topic of this module's queries between members.
-pub(crate) const TOPIC: &str = "catalog";
+pub use self::index::SubscriberIndex;
+pub use self::list_reads::{ListRead, ListReads};
 
 const MAX_LABEL_BYTES: usize = 100;
 /// Eureka clients poll every 30 s and Nacos clients every 10 s. A client that misses a round has left.
@@ -72,8 +69,7 @@ pub struct ClientSubscriptions {
     pub subscriber: Subscriber,
     /// Indexes into the directories of the query.
     pub directories: Vec<usize>,
-    /// The time since the client read these lists; `None` if it does not poll. Members send it separately.
-    #[serde(skip)]
+    /// The time since the client read these lists; `None` if it does not poll.
     pub poll_age: Option<Duration>,
 }
 
@@ -93,35 +89,18 @@ pub struct SubscriberReport {
     pub has_overloaded_member: bool,
 }
 
-/// One member's response to [`Query::Subscribers`].
+/// One member's response to a [`SubscribersQuery`].
 #[derive(Serialize, Deserialize)]
 struct MemberSubscribers {
     subscriptions: Vec<ClientSubscriptions>,
     missing_clients_for: Duration,
     is_overloaded: bool,
-    /// The [`ClientSubscriptions::poll_age`] of each subscription. This extends a frozen message, so an older member
-    /// ignores it and does not send it.
-    #[serde(deserialize_with = "empty_if_missing")]
-    poll_ages: Vec<Option<Duration>>,
-}
-
-fn empty_if_missing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Option<Duration>>, D::Error> {
-    Ok(Vec::deserialize(deserializer).unwrap_or_default())
 }
 
 impl ClientSubscriptions {
     fn gets_udp_pushes(&self) -> bool {
         let Subscriber { protocol, address, .. } = self.subscriber;
         protocol == ProtocolKind::Nacos && self.poll_age.is_some() && address.port() != 0
-    }
-}
-
-impl MemberSubscribers {
-    fn into_subscriptions(mut self) -> Vec<ClientSubscriptions> {
-        for (subscription, poll_age) in self.subscriptions.iter_mut().zip(self.poll_ages) {
-            subscription.poll_age = poll_age;
-        }
-        self.subscriptions
     }
 }
 
@@ -161,16 +140,26 @@ pub trait SubscriberSource: Send + Sync {
     }
 }
 
-/// A query that is sent to each member.
+/// Asks a member for the subscribers of these directories.
 #[derive(Serialize, Deserialize)]
-enum Query {
-    Subscribers {
-        directories: Vec<ServiceDirectory>,
-        /// A member that has not applied this revision does not answer.
-        revision: i64,
-    },
-    Listeners(Vec<ConfigId>),
-    Clients(ClientScope),
+struct SubscribersQuery {
+    directories: Vec<ServiceDirectory>,
+    /// A member that has not applied this revision does not answer.
+    revision: i64,
+}
+
+/// Asks a member for the listeners of each of these configs.
+#[derive(Serialize, Deserialize)]
+struct ListenersQuery(Vec<ConfigId>);
+
+impl MemberQuery for SubscribersQuery {
+    const NAME: &'static str = "subscribers";
+    type Answer = MemberSubscribers;
+}
+
+impl MemberQuery for ListenersQuery {
+    const NAME: &'static str = "config-listeners";
+    type Answer = Vec<Vec<ConfigListener>>;
 }
 
 impl ClientLabel {
@@ -271,22 +260,27 @@ impl Catalog {
     /// The clients of all members that subscribe to these directories. A member that has not applied `revision` counts
     /// as unresponsive.
     pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: i64) -> SubscriberReport {
-        let query = Query::Subscribers {
+        let query = SubscribersQuery {
             directories: directories.to_vec(),
             revision,
         };
         let started = Instant::now();
-        let (responses, unresponsive_members) = self.query_members::<MemberSubscribers>(&query).await;
+        let answers = self.member.ask(&query).await;
+        let unresponsive_members = answers.silent_addresses();
         let query_time = started.elapsed();
         let mut subscriptions = Vec::new();
         let mut members_missing_clients = Vec::new();
         let mut members_with_udp_clients = Vec::new();
-        let has_overloaded_member = responses.iter().any(|(_, response)| response.is_overloaded);
-        for (member, response) in responses {
+        let has_overloaded_member = answers.received.iter().any(|answer| answer.value.is_overloaded);
+        for MemberAnswer {
+            address: member,
+            value: response,
+        } in answers.received
+        {
             if !response.missing_clients_for.is_zero() {
                 members_missing_clients.push((member.clone(), response.missing_clients_for));
             }
-            let of_member = response.into_subscriptions();
+            let of_member = response.subscriptions;
             if of_member.iter().any(ClientSubscriptions::gets_udp_pushes) {
                 members_with_udp_clients.push(member);
             }
@@ -315,10 +309,10 @@ impl Catalog {
 
     /// [`Catalog::ask_for_listeners`] for each of several configurations, with one request to each member.
     pub async fn ask_for_listeners_of(&self, configs: &[ConfigId]) -> (Vec<Vec<ConfigListener>>, Vec<String>) {
-        let query = Query::Listeners(configs.to_vec());
-        let (responses, silent) = self.query_members::<Vec<Vec<ConfigListener>>>(&query).await;
+        let answers = self.member.ask(&ListenersQuery(configs.to_vec())).await;
+        let silent = answers.silent_addresses();
         let mut by_config = vec![Vec::new(); configs.len()];
-        for (_, response) in responses {
+        for response in answers.partial() {
             for (listeners, of_member) in by_config.iter_mut().zip(response) {
                 listeners.extend(of_member);
             }
@@ -327,28 +321,6 @@ impl Catalog {
             listeners.sort_by_key(|listener| (listener.protocol, listener.address));
         }
         (by_config, silent)
-    }
-
-    /// The response of each member with its address, and the addresses of the members that did not answer.
-    async fn query_members<T: DeserializeOwned>(&self, query: &Query) -> (Vec<(String, T)>, Vec<String>) {
-        // Writing to memory cannot fail.
-        let query = postcard::to_allocvec(query).unwrap_or_default();
-        let mut rows = Vec::new();
-        let mut silent = Vec::new();
-        for response in self.member.query_members(TOPIC, &query).await {
-            match response
-                .result
-                .ok()
-                .and_then(|bytes| postcard::from_bytes::<T>(&bytes).ok())
-            {
-                Some(body) => rows.push((response.address, body)),
-                None => silent.push(response.address),
-            }
-        }
-        // The responses come in the order of their arrival.
-        rows.sort_by(|(one, _), (other, _)| one.cmp(other));
-        silent.sort();
-        (rows, silent)
     }
 
     fn sources(&self) -> Vec<Arc<dyn SubscriberSource>> {
@@ -432,30 +404,28 @@ fn by_directory(
     lists
 }
 
-impl MemberQueryHandler for Catalog {
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
-        let response = match postcard::from_bytes(query).map_err(CallError::invalid_message)? {
-            Query::Clients(scope) => postcard::to_allocvec(&self.own_clients(&scope)),
-            Query::Subscribers { revision, .. } if self.revision() < revision => {
-                return Err(CallError::Behind);
-            }
-            Query::Subscribers { directories, revision } => {
-                let awaits_change = revision > 0;
-                let subscriptions = self.find_subscribers(&directories, awaits_change);
-                postcard::to_allocvec(&MemberSubscribers {
-                    poll_ages: subscriptions.iter().map(|one| one.poll_age).collect(),
-                    subscriptions,
-                    // This comes second, so that a client that has just left the subscriptions is counted here.
-                    missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
-                    is_overloaded: self.member.is_overloaded(Instant::now()),
-                })
-            }
-            Query::Listeners(configs) => {
-                let by_config = configs.iter().map(|config| self.own_listeners(config));
-                postcard::to_allocvec(&Vec::from_iter(by_config))
-            }
-        };
-        response.map_err(CallError::invalid_message)
+impl Catalog {
+    /// Tells the other members about this member's subscribers, listeners and clients.
+    pub(crate) fn answer_subscriber_queries(self: &Arc<Self>) {
+        self.member.answer(self, Catalog::report_subscribers);
+        self.member.answer(self, |catalog, ListenersQuery(configs)| {
+            Ok(configs.iter().map(|config| catalog.own_listeners(config)).collect())
+        });
+        self.member
+            .answer(self, |catalog, scope: ClientScope| Ok(catalog.own_clients(&scope)));
+    }
+
+    fn report_subscribers(&self, query: SubscribersQuery) -> Result<MemberSubscribers, CallError> {
+        if self.revision() < query.revision {
+            return Err(CallError::Behind);
+        }
+        let awaits_change = query.revision > 0;
+        Ok(MemberSubscribers {
+            subscriptions: self.find_subscribers(&query.directories, awaits_change),
+            // This comes second, so that a client that has just left the subscriptions is counted here.
+            missing_clients_for: self.member.missing_clients_for(POLL_TIMEOUT),
+            is_overloaded: self.member.is_overloaded(Instant::now()),
+        })
     }
 }
 
@@ -539,25 +509,5 @@ mod tests {
                 "{case}"
             );
         }
-    }
-
-    #[test]
-    fn poll_ages_are_compatible_with_the_frozen_response() -> postcard::Result<()> {
-        type FrozenResponse = (Vec<(Subscriber, Vec<usize>)>, Duration, bool);
-        let age = Some(Duration::from_millis(5));
-        let extended = postcard::to_allocvec(&MemberSubscribers {
-            subscriptions: vec![poll(9, 5)],
-            missing_clients_for: POLL_TIMEOUT,
-            is_overloaded: true,
-            poll_ages: vec![age],
-        })?;
-        let frozen: FrozenResponse = postcard::from_bytes(&extended)?;
-        assert_eq!(frozen, (vec![(poll(9, 5).subscriber, vec![1, 7])], POLL_TIMEOUT, true));
-
-        for (bytes, expected) in [(extended, age), (postcard::to_allocvec(&frozen)?, None)] {
-            let response: MemberSubscribers = postcard::from_bytes(&bytes)?;
-            assert_eq!(response.into_subscriptions()[0].poll_age, expected);
-        }
-        Ok(())
     }
 }

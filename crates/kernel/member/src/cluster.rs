@@ -5,6 +5,7 @@ mod contact;
 pub(crate) mod fingerprint;
 mod formation;
 pub mod membership;
+mod query;
 mod removal;
 mod report;
 mod resync;
@@ -13,12 +14,11 @@ pub(crate) mod synchronizer;
 mod upgrade;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -44,8 +44,9 @@ use crate::runtime::panic_policy::Mutex;
 use crate::runtime::supervisor::Supervisor;
 use crate::start_progress::StartProgress;
 
+pub use query::{Answers, MemberAnswer, MemberQuery, QueryEncoding, SilentMember};
 pub(crate) use report::ConnectionCounter;
-pub use report::{ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary};
+pub use report::{ClusterReport, MemberLoad, MemberSummary};
 
 /// How long a member waits for another member's response to an ordinary call.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -117,7 +118,7 @@ pub(crate) struct ClusterMember {
     /// Set once the protocol adapters exist.
     pub(crate) connection_counter: OnceLock<ConnectionCounter>,
     /// By their topics.
-    pub(crate) query_handlers: Mutex<BTreeMap<&'static str, Weak<dyn MemberQueryHandler>>>,
+    query_handlers: Mutex<BTreeMap<&'static str, query::QueryHandler>>,
     pub(crate) health: Mutex<HealthStatus>,
     fingerprint: MemberFingerprint,
     /// Whether the settings name another member, through which this one could join again.

@@ -33,7 +33,8 @@ pub use cluster::fingerprint::MemberFingerprint;
 pub use cluster::membership;
 pub use cluster::shedding::TrackedConnection;
 pub use cluster::{
-    CALL_TIMEOUT, ClusterConfig, ClusterReport, MemberLoad, MemberQueryHandler, MemberResponse, MemberSummary,
+    Answers, CALL_TIMEOUT, ClusterConfig, ClusterReport, MemberAnswer, MemberLoad, MemberQuery, MemberSummary,
+    QueryEncoding, SilentMember,
 };
 pub use config::MemberConfig;
 pub use error::{EngineError, LeaderError, MemberError, MemberFailure, SizeViolation, StartError, UnknownOutcome};

@@ -2,7 +2,7 @@
 
 use std::hash::Hash;
 use std::net::IpAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_core::Timestamp;
@@ -12,17 +12,15 @@ use tokio::sync::{Notify, watch};
 
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberAddresses, MemberReport};
 use crate::cluster::shedding::TrackedConnection;
-use crate::cluster::{CALL_TIMEOUT, ClusterReport, MemberQueryHandler, MemberResponse};
+use crate::cluster::{Answers, ClusterReport, MemberQuery};
 use crate::error::{MemberError, MemberFailure};
-use crate::leases::LeaseDeadline;
-use crate::leases::lease_claim;
-use crate::leases::lock_fence;
 use crate::leases::lost_connections::ConnectionLoss;
+use crate::leases::{LeaseDeadline, lease_claim, lock_fence};
 use crate::limits::state_limit::StateUsage;
 use crate::limits::subscription_budget::SubscriptionBudget;
 use crate::local_member::{LocalMember, MemberStatus};
 use crate::pacing::PushPacer;
-use crate::peer::{ClusterId, MemberId, PeerService};
+use crate::peer::{CallError, ClusterId, MemberId, PeerService};
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
 use crate::runtime::supervisor::TaskMonitor;
@@ -391,20 +389,23 @@ impl MemberHandle {
         self.local.replica.instance_observers.write().push(observer);
     }
 
-    /// Sets the handler for the queries of [`MemberHandle::query_members`] about `topic`, which is one word.
-    pub fn set_query_handler(&self, topic: &'static str, handler: Weak<dyn MemberQueryHandler>) {
-        self.local.cluster.query_handlers.lock().insert(topic, handler);
+    /// Answers queries of the type `Q` with `respond` for as long as `owner` lives. `respond` may block.
+    pub fn answer<Q: MemberQuery, T: Send + Sync + 'static>(
+        &self,
+        owner: &Arc<T>,
+        respond: fn(&T, Q) -> Result<Q::Answer, CallError>,
+    ) {
+        self.local.cluster.answer(Arc::downgrade(owner), respond);
     }
 
-    /// Sends a query to all members, this one first. Returns the response or the error of each.
-    pub async fn query_members(&self, topic: &str, query: &[u8]) -> Vec<MemberResponse> {
-        self.query_members_within(topic, query, CALL_TIMEOUT).await
+    /// Sends a query to all members, including this one.
+    pub async fn ask<Q: MemberQuery>(&self, query: &Q) -> Answers<Q::Answer> {
+        self.ask_within(query, Q::TIMEOUT).await
     }
 
-    /// Like [`MemberHandle::query_members`], but waits at most `timeout` for the other members.
-    pub async fn query_members_within(&self, topic: &str, query: &[u8], timeout: Duration) -> Vec<MemberResponse> {
-        let message = [topic.as_bytes(), b" ", query].concat();
-        self.local.cluster.query_members(&message, timeout).await
+    /// Like [`MemberHandle::ask`], but waits at most `timeout` for the other members.
+    pub async fn ask_within<Q: MemberQuery>(&self, query: &Q, timeout: Duration) -> Answers<Q::Answer> {
+        self.local.cluster.ask_all(query, timeout).await
     }
 
     /// Whether this member leads the cluster.

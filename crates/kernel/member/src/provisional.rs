@@ -36,7 +36,7 @@ use crate::runtime::clock::wall_time;
 use crate::runtime::panic_policy::without_isolation;
 use crate::watches::wakeup::PendingWakeups;
 
-pub(crate) use exchange::{TOPIC, wait_for_merges};
+pub(crate) use exchange::{answer_queries, wait_for_merges};
 
 /// How often this member checks for quorum, and polls each other member.
 const TICK: Duration = Duration::from_millis(100);

@@ -6,7 +6,7 @@
 //! ```
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Instant;
 
 use orana_state::log_format;
@@ -15,7 +15,7 @@ use tokio::sync::watch;
 
 use crate::cluster::membership::MemberAddresses;
 use crate::cluster::synchronizer::Synchronizer;
-use crate::cluster::{ClusterConfig, ClusterMember, MemberQueryHandler};
+use crate::cluster::{ClusterConfig, ClusterMember};
 use crate::config::MemberConfig;
 use crate::error::StartError;
 use crate::health::HealthMonitor;
@@ -36,8 +36,7 @@ use crate::provisional;
 use crate::provisional::registry::ProvisionalRegistry;
 use crate::raft::RaftEngine;
 use crate::recovery::disk_recovery::DiskRecovery;
-use crate::recovery::restore;
-use crate::recovery::skipped_commands;
+use crate::recovery::{restore, skipped_commands};
 use crate::replica::Replica;
 use crate::start_progress::StartProgress;
 use crate::store::{MemberIdentity, MemberStore, StoreOptions, resync};
@@ -199,8 +198,7 @@ async fn assemble(
     });
     spawn_tasks(&local, config, is_alone);
     if !is_alone {
-        let handler = Arc::downgrade(&local) as Weak<dyn MemberQueryHandler>;
-        local.cluster.query_handlers.lock().insert(provisional::TOPIC, handler);
+        provisional::answer_queries(&local);
         provisional::wait_for_merges(&local).await;
     }
     Ok(MemberHandle { local })

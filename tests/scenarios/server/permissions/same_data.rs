@@ -141,10 +141,7 @@ impl RouteWalk<'_> {
     /// Also tries each `GET` that the server declares, so that a new route is covered before it has a row.
     fn search_for_leaks(&mut self, row: AccountRow, client: PermissionsClient, kinds: &[SubjectKind]) -> Result<()> {
         let mut templates = BTreeSet::new();
-        collect_paths(
-            &paths::repository().join("crates/app/orana-server/src"),
-            &mut templates,
-        )?;
+        collect_paths(&paths::repository().join("crates/app/orana-server/src"), &mut templates)?;
         templates.retain(|path| !path.starts_with("/v1/") && !path.contains('?'));
         let fields = "dataId={name}&group=G&serviceName={name}&pageNo=1&pageSize=500&nid=1&id=1&tenant=&namespaceId=";
         let mut templates: Vec<_> = templates.iter().map(|path| format!("{path}?{fields}")).collect();

@@ -25,15 +25,15 @@ use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{AccountId, Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
 
-pub(crate) use self::contacts::FollowerContacts;
-use self::contacts::{HeardFollower, evaluate};
+use self::contacts::evaluate;
 use self::record::FollowerRecord;
 use super::{DrainRecord, drain_sequence};
 use crate::fair_share::{Charge, truncate_fairly};
-use crate::members::MemberQuery;
 use crate::operations::record_change;
 use crate::sites::MAX_KEEP;
 use crate::{OperationError, OperationResult, Operations, shorten};
+
+pub(crate) use self::contacts::{FollowerContacts, FollowersQuery};
 
 /// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -205,7 +205,8 @@ impl Operations {
         if followers.is_empty() {
             return Vec::new();
         }
-        let heard: Vec<HeardFollower> = self.ask_members(&MemberQuery::Followers(None)).await;
+        // A follower that only a silent member has heard from is shown as not responding.
+        let heard = Vec::from_iter(self.member.ask(&FollowersQuery(None)).await.partial().flatten());
         let now = wall_time();
         let sees_accounts = caller.sees_everything();
         let describe = |follower: FollowerRecord| {
@@ -233,8 +234,9 @@ impl Operations {
         if followers.is_empty() || !drain.concerns_followers() {
             return Vec::new();
         }
-        let query = MemberQuery::Followers(Some(drain.revision.0));
-        let heard: Vec<HeardFollower> = self.ask_members(&query).await;
+        // A report that only a silent member has is missing, so the drain keeps waiting for that follower.
+        let answers = self.member.ask(&FollowersQuery(Some(drain.revision.0))).await;
+        let heard = Vec::from_iter(answers.partial().flatten());
         let now = wall_time();
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }

@@ -10,7 +10,6 @@ use orana_state::ServiceDirectory;
 use super::record::is_own_instance;
 use super::target::DrainTarget;
 use crate::events::{EventQuery, REMOVALS, StoredEvent};
-use crate::members::MemberQuery;
 use crate::{OperationResult, Operations};
 
 /// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
@@ -67,9 +66,9 @@ impl Operations {
             limit_of_a_share: Some(MAX_REMOVALS),
             ..EventQuery::default()
         };
-        let mut removals: Vec<StoredEvent<String>> = self
-            .ask_members_within(&MemberQuery::Events(query), SEARCH_TIMEOUT)
-            .await;
+        // This member has caught up, so its own log has every removal that was made with quorum.
+        let answers = self.member.ask_within(&query, SEARCH_TIMEOUT).await;
+        let mut removals = Vec::from_iter(answers.partial().flatten());
         // A subject also matches a service that has the same name as the host.
         removals.retain(|removal| {
             removal.is_local_provider() && (target.is_whole_site() || target.address.covers(&removal.address()))

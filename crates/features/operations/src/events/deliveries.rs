@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 use orana_api::timeline::Delivery;
 use orana_catalog::{Catalog, ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
 use orana_core::NamespaceId;
-use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberHandle, MemberQuery, QueryEncoding};
 use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
 use serde::{Deserialize, Serialize};
 
@@ -85,6 +85,16 @@ struct Receiver {
 struct Progress {
     delivery: Delivery,
     late: BTreeSet<String>,
+}
+
+/// Asks a member how the changes with these revisions reached its clients.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DeliveriesQuery(pub(crate) BTreeSet<i64>);
+
+impl MemberQuery for DeliveriesQuery {
+    const NAME: &'static str = "deliveries";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Vec<DeliveryRecord>;
 }
 
 impl Receiver {

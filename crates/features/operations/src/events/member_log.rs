@@ -5,6 +5,8 @@ use std::path::Path;
 use orana_api::timeline::{MemberEvent, MemberEventKind};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberQuery, QueryEncoding};
+use serde::{Deserialize, Serialize};
 
 use super::recent_log::RecentLog;
 use crate::fair_share::Charge;
@@ -38,6 +40,16 @@ fn advance(previous: Standing, mut current: Standing) -> (Standing, Vec<MemberEv
         events.push(MemberEventKind::Elected);
     }
     (current, events)
+}
+
+/// Asks a member what it has recorded about itself.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct MemberEventsQuery;
+
+impl MemberQuery for MemberEventsQuery {
+    const NAME: &'static str = "member-events";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Vec<MemberEvent>;
 }
 
 impl MemberLog {

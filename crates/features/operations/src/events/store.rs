@@ -19,6 +19,7 @@ use orana_catalog::ServiceId;
 use orana_core::registry::tree;
 use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::audit::describe_client;
 use orana_state::{
     AccountId, Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceDirectory, ServiceVariant,
@@ -110,6 +111,12 @@ struct EventWriter {
     /// The file and its size. Each start and each failure begins a new one, so nothing follows a torn entry.
     file: Option<(PathBuf, usize)>,
     warnings: LogThrottle,
+}
+
+impl MemberQuery for EventQuery {
+    const NAME: &'static str = "events";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Vec<StoredEvent<String>>;
 }
 
 impl InstanceObserver for EventLog {

@@ -14,11 +14,11 @@ use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{InstanceEvent, State};
 
-use super::deliveries::DeliveryRecord;
+use super::deliveries::{DeliveriesQuery, DeliveryRecord};
+use super::member_log::MemberEventsQuery;
 use super::{EventQuery, describe, is_crash, is_protected};
 use crate::audit::{self, AuditQuery, configs_of};
 use crate::limits::wait_for_turn;
-use crate::members::MemberQuery;
 use crate::search_words::SearchWords;
 use crate::{OperationResult, Operations};
 
@@ -223,7 +223,7 @@ impl Operations {
         events.truncate(limit);
 
         let revisions = BTreeSet::from_iter(events.iter().filter_map(revision_of));
-        let mut records: Vec<DeliveryRecord> = self.ask_members(&MemberQuery::Deliveries(revisions)).await;
+        let mut records = Vec::from_iter(self.member.ask(&DeliveriesQuery(revisions)).await.partial().flatten());
         let state = self.member.clone_state();
         let is_hidden = |record: &DeliveryRecord| match &record.config {
             Some(id) => id.is_protected(&state),
@@ -245,7 +245,7 @@ impl Operations {
 
     /// The events of all members that respond, the newest one first.
     pub(crate) async fn member_events(&self) -> Vec<MemberEvent> {
-        let mut events: Vec<MemberEvent> = self.ask_members(&MemberQuery::MemberEvents).await;
+        let mut events = Vec::from_iter(self.member.ask(&MemberEventsQuery).await.partial().flatten());
         events.sort_by(|one, other| (other.at, &other.member).cmp(&(one.at, &one.member)));
         events
     }

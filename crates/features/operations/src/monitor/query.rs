@@ -2,6 +2,7 @@
 
 use orana_api::monitor::{CallStatistics, Grouping, TopRow};
 use orana_core::Timestamp;
+use orana_member::{MemberQuery, QueryEncoding};
 use serde::{Deserialize, Serialize};
 
 pub(super) fn minute_of(time: Timestamp) -> u32 {
@@ -49,6 +50,12 @@ pub(crate) struct SeriesQuery {
 
 /// The name of a group, the first minute of a step, and its calls.
 pub(super) type SeriesPoint = (String, u32, CallTotals);
+
+impl MemberQuery for SeriesQuery {
+    const NAME: &'static str = "call-statistics";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Vec<SeriesPoint>;
+}
 
 impl From<Grouping> for GroupBy {
     fn from(grouping: Grouping) -> GroupBy {

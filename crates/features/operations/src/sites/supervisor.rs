@@ -9,7 +9,9 @@ use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
 use orana_member::panic_policy::Mutex;
 use orana_member::supervisor::Subtasks;
+use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::Zxid;
+use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -34,6 +36,16 @@ struct RunningLink {
     progress: watch::Receiver<LinkProgress>,
     /// `None` if the link cannot start.
     task: Option<AbortHandle>,
+}
+
+/// Asks for the status of all links. Only the leader has an answer other than `None`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct LinkStatusQuery;
+
+impl MemberQuery for LinkStatusQuery {
+    const NAME: &'static str = "site-links";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Option<Vec<LinkStatus>>;
 }
 
 impl Drop for RunningLink {

@@ -9,16 +9,12 @@ use std::time::Duration;
 use orana_core::{Address, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
-use orana_member::{MemberHandle, MemberQueryHandler, wall_time};
+use orana_member::{MemberHandle, MemberQuery, wall_time};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
-/// The topic of the queries between members.
-pub(crate) const TOPIC: &str = "deregistrations";
 /// Longer than the retries and the graceful shutdown of a client.
 const RETENTION: Duration = Duration::from_mins(5);
-/// An unreachable member must not use up the 3 seconds that an SDK waits for its response.
-const QUERY_TIMEOUT: Duration = Duration::from_millis(500);
 /// At most 1.5 MB. The oldest entry makes room for a new one.
 const MAX_ENTRIES: usize = 1 << 16;
 
@@ -28,14 +24,14 @@ pub struct ClientFingerprint(pub [u8; 4]);
 
 /// What a client has withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) enum Withdrawn {
+pub(crate) enum Withdrawn {
     Persistent,
     Lease,
 }
 
 /// Identifies an instance together with the client that withdrew it. Equal on all members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct WithdrawalId(u64);
+pub(crate) struct WithdrawalId(u64);
 
 /// The recent deregistrations at this member, oldest first.
 #[derive(Default)]
@@ -75,15 +71,10 @@ impl WithdrawalId {
         ]))
     }
 
-    /// Searches the histories of all members that respond.
+    /// Searches the histories of all members. A silent member proves no withdrawal, so the request is then rejected and
+    /// the instance of the other client stays.
     pub(super) async fn find_in_cluster(self, member: &MemberHandle) -> Option<Withdrawn> {
-        // Encoding a number cannot fail.
-        let query = serde_json::to_vec(&self).unwrap_or_default();
-        let responses = member.query_members_within(TOPIC, &query, QUERY_TIMEOUT).await;
-        let bodies = responses.into_iter().flat_map(|response| response.result);
-        bodies
-            .filter_map(|body| serde_json::from_slice::<Option<Withdrawn>>(&body).ok().flatten())
-            .max()
+        member.ask(&self).await.partial().flatten().max()
     }
 }
 
@@ -96,6 +87,10 @@ impl WithdrawalHistory {
         entries.push_back(HistoryEntry { id, withdrawn, at });
     }
 
+    pub(crate) fn respond(&self, id: WithdrawalId) -> Result<Option<Withdrawn>, CallError> {
+        Ok(self.find(id, wall_time()))
+    }
+
     /// A linear search is enough, because an ordinary deregistration never gets here.
     fn find(&self, id: WithdrawalId, now: Timestamp) -> Option<Withdrawn> {
         let entries = self.entries.lock();
@@ -104,11 +99,11 @@ impl WithdrawalHistory {
     }
 }
 
-impl MemberQueryHandler for WithdrawalHistory {
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
-        let id: WithdrawalId = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
-        serde_json::to_vec(&self.find(id, wall_time())).map_err(CallError::invalid_message)
-    }
+impl MemberQuery for WithdrawalId {
+    const NAME: &'static str = "deregistrations";
+    /// An unreachable member must not use up the 3 seconds that an SDK waits for its response.
+    const TIMEOUT: Duration = Duration::from_millis(500);
+    type Answer = Option<Withdrawn>;
 }
 
 /// Members of different versions must compute the same hash during a rolling upgrade.

@@ -10,10 +10,11 @@ use std::time::Instant;
 use ahash::RandomState;
 use orana_access::ProtocolKind;
 use orana_core::Timestamp;
+use orana_member::{Answers, MemberQuery};
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
-use super::{ClientKey, ClientLabel, Query, TOPIC};
+use super::{ClientKey, ClientLabel};
 use crate::{Catalog, ConfigId};
 
 /// What a report says about the subjects that clients follow.
@@ -266,17 +267,24 @@ impl CollectedClient<'_> {
     }
 }
 
+impl MemberQuery for ClientScope {
+    const NAME: &'static str = "clients";
+    type Answer = ClientReport;
+}
+
 impl Catalog {
     /// The clients of all members, this one first.
     pub async fn clients(&self, scope: ClientScope) -> Vec<MemberClients> {
-        // Writing to memory cannot fail.
-        let query = postcard::to_allocvec(&Query::Clients(scope)).unwrap_or_default();
-        let responses = self.member.query_members(TOPIC, &query).await.into_iter();
-        let decoded = responses.map(|response| MemberClients {
-            address: response.address,
-            report: response.result.ok().and_then(|bytes| postcard::from_bytes(&bytes).ok()),
+        let Answers { received, silent } = self.member.ask(&scope).await;
+        let received = received.into_iter().map(|answer| MemberClients {
+            address: answer.address,
+            report: Some(answer.value),
         });
-        decoded.collect()
+        let silent = silent.into_iter().map(|member| MemberClients {
+            address: member.address,
+            report: None,
+        });
+        received.chain(silent).collect()
     }
 
     /// The clients of this member. Blocks.

@@ -1,8 +1,6 @@
 //! Lists the members of the cluster with their state. The leader knows which members are reachable, so the
 //! others ask it.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -10,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterMember;
 use crate::cluster::membership::{MemberAddresses, MemberReport, MemberRole};
 use crate::health::{StateCheck, StateDigest};
-use crate::peer::{CallError, ClusterId, ConnectionPurpose, MemberId, PeerError};
+use crate::peer::{CallError, ClusterId, ConnectionPurpose, MemberId};
 use crate::raft::{Leadership, method};
 use crate::runtime::clock::system_time;
 
@@ -89,75 +87,10 @@ impl MemberLoad {
     }
 }
 
-/// The answer of one member to a question for all.
-#[derive(Clone, Debug)]
-pub struct MemberResponse {
-    /// The address under which the other members reach it; empty in a cluster of one.
-    pub address: String,
-    /// The encoded answer, or the reason why there is none.
-    pub result: Result<Vec<u8>, PeerError>,
-}
-
-/// Answers questions about data that each member keeps for itself, such as its connections.
-pub trait MemberQueryHandler: Send + Sync {
-    /// Returns the encoded answer, or the reason why there is none. May block.
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError>;
-}
-
 impl ClusterMember {
-    /// `query` begins with its topic and a space.
-    pub(super) async fn handle_query(&self, mut query: Vec<u8>) -> Result<Vec<u8>, CallError> {
-        let topic_bytes = query.iter().position(|byte| *byte == b' ');
-        let topic: Vec<u8> = query
-            .drain(..=topic_bytes.ok_or_else(|| CallError::invalid_message("the query has no topic"))?)
-            .collect();
-        let topic = String::from_utf8_lossy(&topic);
-        let handler = self
-            .query_handlers
-            .lock()
-            .get(topic.trim_end())
-            .and_then(std::sync::Weak::upgrade);
-        let handler = handler.ok_or(CallError::Starting)?;
-        let response = crate::runtime::blocking::spawn_blocking(move || handler.respond(&query)).await;
-        response.map_err(CallError::internal)?
-    }
-
-    pub(crate) async fn query_members(&self, query: &[u8], timeout: Duration) -> Vec<MemberResponse> {
-        let mut own_address = String::new();
-        let mut calls = Vec::new();
-        for (report, addresses) in self.raft.members() {
-            if report.member == self.member {
-                own_address = addresses.peer;
-            } else {
-                calls.push(self.query_member(report.member, addresses.peer, query, timeout));
-            }
-        }
-        let (result, others) = tokio::join!(self.handle_query(query.to_vec()), join_all(calls));
-        let own = MemberResponse {
-            address: own_address,
-            result: result.map_err(PeerError::Failed),
-        };
-        std::iter::once(own).chain(others).collect()
-    }
-
-    /// Asks one other member. Fails at once if it is not connected.
-    pub(crate) async fn query(&self, member: MemberId, topic: &str, query: &[u8]) -> Result<Vec<u8>, PeerError> {
-        let message = [topic.as_bytes(), b" ", query].concat();
-        self.query_member(member, String::new(), &message, super::CALL_TIMEOUT)
-            .await
-            .result
-    }
-
     pub(crate) fn other_members(&self) -> Vec<MemberId> {
         let members = self.raft.members().into_iter().map(|(report, _)| report.member);
         members.filter(|member| *member != self.member).collect()
-    }
-
-    async fn query_member(&self, member: MemberId, address: String, query: &[u8], timeout: Duration) -> MemberResponse {
-        let purpose = ConnectionPurpose::Control;
-        let call = self.links.call(member, purpose, method::QUERY, query.to_vec(), timeout);
-        let result = call.await;
-        MemberResponse { address, result }
     }
 
     /// Lists the members, as the leader sees them if it answers.

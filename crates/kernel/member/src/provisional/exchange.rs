@@ -2,6 +2,7 @@
 //! the members with quorum know about the same clients. The messages are encoded by position.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
@@ -9,21 +10,18 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use orana_core::Timestamp;
 use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, Registration, RegistrationKey, State, Zxid};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::TICK;
 use super::overlay::{Change, Observers, Overlay, Subject, is_ending};
 use super::recent_actions::{ClientAction, RecentActions};
 use super::registry::WriteMode;
-use crate::cluster::MemberQueryHandler;
+use crate::cluster::MemberQuery;
 use crate::local_member::LocalMember;
-use crate::peer::{CallError, MemberId};
+use crate::peer::MemberId;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::clock::wall_time;
 
-/// The topic of this module's queries between members.
-pub(crate) const TOPIC: &str = "provisional";
 /// Caps the size of a response. The remaining entries follow in the next one.
 const MAX_UPDATE_BYTES: usize = 4 << 20;
 /// The maximum number of subjects in one query.
@@ -35,18 +33,20 @@ const MAX_CLUSTER_VIEW_WAIT: Duration = Duration::from_secs(1);
 /// The longest time for which a starting member waits until the others have merged.
 const MAX_MERGE_WAIT: Duration = Duration::from_secs(3);
 
+/// Asks for the changes of a member's overlay after a cursor. A member without an overlay answers `None`.
 #[derive(Serialize, Deserialize)]
-enum Query {
-    /// Answered with an optional [`Update`].
-    Changes(Cursor),
-    /// Answered with a [`MemberView`].
-    Actions {
-        subjects: Vec<Subject>,
-        leases: Vec<LeaseId>,
-    },
-    /// Answered with a `bool`.
-    HasOverlay,
+struct ChangesQuery(Cursor);
+
+/// Asks what a member knows about these subjects and leases.
+#[derive(Serialize, Deserialize)]
+struct ActionsQuery {
+    subjects: Vec<Subject>,
+    leases: Vec<LeaseId>,
 }
+
+/// Asks whether a member still has provisional changes.
+#[derive(Serialize, Deserialize)]
+struct OverlayQuery;
 
 /// How far a member has read another member's overlay.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -200,17 +200,33 @@ impl Overlay {
     }
 }
 
-impl MemberQueryHandler for LocalMember {
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
-        let encoded = match postcard::from_bytes(query).map_err(CallError::invalid_message)? {
-            Query::Changes(cursor) => {
-                postcard::to_allocvec(&self.provisional.read(|overlay| overlay.update_after(cursor)))
-            }
-            Query::Actions { subjects, leases } => postcard::to_allocvec(&self.statement(&subjects, leases)),
-            Query::HasOverlay => postcard::to_allocvec(&self.provisional.has_overlay()),
-        };
-        encoded.map_err(CallError::invalid_message)
-    }
+impl MemberQuery for ChangesQuery {
+    const NAME: &'static str = "provisional-changes";
+    type Answer = Option<Update>;
+}
+
+impl MemberQuery for ActionsQuery {
+    const NAME: &'static str = "provisional-actions";
+    type Answer = MemberView;
+}
+
+impl MemberQuery for OverlayQuery {
+    const NAME: &'static str = "provisional-overlay";
+    type Answer = bool;
+}
+
+/// Lets the other members read this member's provisional changes.
+pub(crate) fn answer_queries(member: &Arc<LocalMember>) {
+    let owner = || Arc::downgrade(member);
+    member.cluster.answer(owner(), |member, ChangesQuery(cursor)| {
+        Ok(member.provisional.read(|overlay| overlay.update_after(cursor)))
+    });
+    member.cluster.answer(owner(), |member, query: ActionsQuery| {
+        Ok(member.statement(&query.subjects, query.leases))
+    });
+    member
+        .cluster
+        .answer(owner(), |member, OverlayQuery| Ok(member.provisional.has_overlay()));
 }
 
 impl LocalMember {
@@ -251,13 +267,6 @@ impl LocalMember {
         });
         lives_in_fork == Some(true) || last.is_some_and(|last| now < last.at + period)
     }
-
-    /// `None` if the member does not answer.
-    async fn ask<A: DeserializeOwned>(&self, other: MemberId, query: &Query) -> Option<A> {
-        let query = postcard::to_allocvec(query).ok()?;
-        let response = self.cluster.query(other, TOPIC, &query).await.ok()?;
-        postcard::from_bytes(&response).ok()
-    }
 }
 
 /// Keeps copying the changes and renewals of all reachable members, until the future is dropped.
@@ -279,7 +288,7 @@ async fn follow_member(member: &LocalMember, other: MemberId) {
             restarted_at = Instant::now();
             lacks_subjects = false;
         }
-        let update: Option<Update> = member.ask(other, &Query::Changes(cursor)).await.flatten();
+        let update = member.cluster.ask_one(other, &ChangesQuery(cursor)).await.flatten();
         let mut has_more = false;
         if let Some(update) = update {
             cursor = update.next;
@@ -343,11 +352,11 @@ async fn query_member<'s>(
     let mut leases = leases.to_vec();
     let without_subjects = subjects.is_empty().then_some(subjects);
     for subjects in subjects.chunks(MAX_SUBJECTS).chain(without_subjects) {
-        let query = Query::Actions {
+        let query = ActionsQuery {
             subjects: subjects.to_vec(),
             leases: std::mem::take(&mut leases),
         };
-        statements.push((subjects, member.ask(other, &query).await?));
+        statements.push((subjects, member.cluster.ask_one(other, &query).await?));
     }
     Some(statements)
 }
@@ -358,7 +367,7 @@ pub(crate) async fn wait_for_merges(member: &LocalMember) {
     let wait_for = async |other: MemberId| {
         while member.provisional.mode() == WriteMode::Replicated
             && member.cluster.has_quorum()
-            && member.ask(other, &Query::HasOverlay).await == Some(true)
+            && member.cluster.ask_one(other, &OverlayQuery).await == Some(true)
         {
             tokio::time::sleep(TICK).await;
         }

@@ -198,8 +198,7 @@ mod tests {
 
     #[test]
     fn the_vocabulary_can_name_the_subject_of_every_route() {
-        let openapi: Value =
-            serde_json::from_str(include_str!("../../../../../docs/reference/openapi.json")).unwrap();
+        let openapi: Value = serde_json::from_str(include_str!("../../../../../docs/reference/openapi.json")).unwrap();
         let (routes, words) = (routes(&openapi), vocabulary());
         assert!(FAVORITES.iter().all(|route| routes.contains(route)));
         for (method, path) in routes {

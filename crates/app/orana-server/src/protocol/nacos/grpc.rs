@@ -42,9 +42,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, ProtocolKind};
-use orana_catalog::{Catalog, ClientSubscriptions, ServiceId, Subscriber, SubscriberSource};
-use orana_catalog::{ClientCollector, SubscriptionTarget};
-use orana_member::{MemberHandle, MemberQueryHandler};
+use orana_catalog::{
+    Catalog, ClientCollector, ClientSubscriptions, ServiceId, Subscriber, SubscriberSource, SubscriptionTarget,
+};
+use orana_member::MemberHandle;
 use orana_state::{LeaseId, ServiceDirectory};
 use tokio::sync::Semaphore;
 
@@ -53,10 +54,11 @@ use crate::config::ServerConfig;
 use crate::scheduler::Scheduler;
 use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
-pub(crate) use listener::{NacosGrpcListener, grpc_address};
 use previous_connections::PreviousConnections;
-pub(crate) use request::connection_id;
 use service_topics::ServiceTopics;
+
+pub(crate) use listener::{NacosGrpcListener, grpc_address};
+pub(crate) use request::connection_id;
 
 /// Limits how many fuzzy watch requests list the names of a namespace at the same time.
 const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;
@@ -113,12 +115,11 @@ impl NacosGrpcAdapter {
             naming,
             scheduler,
         });
-        rebalancing::handle_members(&adapter.connections);
-        let weak = Arc::downgrade(&adapter);
-        adapter.catalog.add_source(weak.clone() as Weak<dyn SubscriberSource>);
+        rebalancing::answer_members(&adapter.connections);
+        previous_connections::answer_members(&adapter);
         adapter
-            .member
-            .set_query_handler(previous_connections::TOPIC, weak as Weak<dyn MemberQueryHandler>);
+            .catalog
+            .add_source(Arc::downgrade(&adapter) as Weak<dyn SubscriberSource>);
         adapter
     }
 

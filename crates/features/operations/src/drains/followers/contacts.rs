@@ -7,6 +7,7 @@ use std::time::Duration;
 use orana_api::site_drains::{DrainReport, FollowerDrain, FollowerDrainState};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberQuery, QueryEncoding};
 use serde::{Deserialize, Serialize};
 
 use super::record::FollowerRecord;
@@ -38,6 +39,16 @@ pub(crate) struct HeardFollower {
     /// The clocks of the members can differ, so this is no point in time.
     silent_ms: u64,
     report: Option<DrainReport>,
+}
+
+/// Asks a member which followers it has heard from, with their reports on the drain that has this revision.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FollowersQuery(pub(crate) Option<i64>);
+
+impl MemberQuery for FollowersQuery {
+    const NAME: &'static str = "site-followers";
+    const ENCODING: QueryEncoding = QueryEncoding::Json;
+    type Answer = Vec<HeardFollower>;
 }
 
 impl HeardFollower {

@@ -7,13 +7,13 @@
 //! A client can also deregister before it has repeated anything. [`abandoned_leases`] then finds its former connections.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Role;
 use orana_catalog::{Author, ServiceId};
-use orana_member::MemberQueryHandler;
+use orana_member::MemberQuery;
 use orana_member::panic_policy::Mutex;
-use orana_member::peer::CallError;
 use orana_state::{LeaseId, RegistrationKey, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -24,8 +24,6 @@ use super::client_connection::ClientConnection;
 use super::connection_lease::was_granted_to;
 use super::request::RequestContext;
 
-/// Of the questions between members.
-pub(super) const TOPIC: &str = "nacos-connections";
 /// The registrations of further leases end with their leases.
 const MAX_PENDING_LEASES: usize = 100_000;
 /// The shortest time between two questions to the members.
@@ -85,8 +83,12 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
         adapter.previous.has_pending.notified().await;
         let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
-        for open in open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await {
-            leases.remove(&open.lease);
+        let Some(open) = open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await else {
+            adapter.previous.review(Vec::from_iter(leases));
+            continue;
+        };
+        for connection in open {
+            leases.remove(&connection.lease);
         }
         let repeated = leases
             .iter()
@@ -125,36 +127,37 @@ pub(super) async fn abandoned_leases(
     let mut open = open_connections(adapter, &leases, QueryAction::Probe, QUERY_TIMEOUT).await;
     let probed_at = Instant::now();
     for delay in [PROBE_ROUND_TRIP, PROBE_TIMEOUT] {
-        if !open.iter().any(|connection| connection.has_pending_probe) {
+        if !open.iter().flatten().any(|connection| connection.has_pending_probe) {
             break;
         }
         sleep_until(probed_at + delay).await;
         open = open_connections(adapter, &leases, QueryAction::CloseUnresponsive, QUERY_TIMEOUT).await;
     }
+    // Without proof that a connection is gone, its registrations stay.
+    let Some(open) = open else {
+        return BTreeSet::new();
+    };
     for connection in open {
         leases.remove(&connection.lease);
     }
     leases
 }
 
-/// Asks all members. A member that does not respond sheds its connections, so they count as closed.
+/// Asks all members. `None` if a member is late, because it may have any of the connections. A member that is down or
+/// isolated has shed its connections, so they count as closed.
 async fn open_connections(
     adapter: &NacosGrpcAdapter,
     leases: &BTreeSet<LeaseId>,
     action: QueryAction,
     timeout: Duration,
-) -> Vec<OpenConnection> {
+) -> Option<Vec<OpenConnection>> {
     let query = ConnectionQuery {
         leases: leases.clone(),
         action,
     };
-    // Encoding numbers cannot fail.
-    let query = serde_json::to_vec(&query).unwrap_or_default();
-    let responses = adapter.member.query_members_within(TOPIC, &query, timeout).await;
-    let bodies = responses.into_iter().flat_map(|response| response.result);
-    bodies
-        .flat_map(|body| serde_json::from_slice::<Vec<OpenConnection>>(&body).unwrap_or_default())
-        .collect()
+    let answers = adapter.member.ask_within(&query, timeout).await;
+    let is_known = !answers.silent.iter().any(|member| member.is_late);
+    is_known.then(|| answers.partial().flatten().collect())
 }
 
 /// The registrations of a lease that another connection has registered later.
@@ -187,15 +190,18 @@ impl ConnectionQuery {
     }
 }
 
-impl MemberQueryHandler for NacosGrpcAdapter {
-    /// Returns those of the leases in the question that belong to a connection of this member.
-    fn respond(&self, query: &[u8]) -> Result<Vec<u8>, CallError> {
-        let query: ConnectionQuery = serde_json::from_slice(query).map_err(CallError::invalid_message)?;
-        let connections = self.connections.all();
-        let connected: Vec<OpenConnection> = connections
+impl MemberQuery for ConnectionQuery {
+    const NAME: &'static str = "nacos-connections";
+    type Answer = Vec<OpenConnection>;
+}
+
+/// Tells the other members which of their leases belong to a connection of this member.
+pub(super) fn answer_members(adapter: &Arc<NacosGrpcAdapter>) {
+    adapter.member.answer(adapter, |adapter, query: ConnectionQuery| {
+        let connections = adapter.connections.all();
+        Ok(connections
             .iter()
             .filter_map(|connection| query.apply(connection))
-            .collect();
-        serde_json::to_vec(&connected).map_err(CallError::invalid_message)
-    }
+            .collect())
+    });
 }

@@ -7,15 +7,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_member::MemberQueryHandler;
+use orana_member::MemberQuery;
 use orana_member::peer::CallError;
 use serde::{Deserialize, Serialize};
 
 use super::NacosGrpcAdapter;
 use super::connection_table::ConnectionTable;
-
-/// Of the questions between members.
-pub(super) const TOPIC: &str = "nacos-load";
 
 /// Moved clients have registered again within this time.
 const ROUND_INTERVAL: Duration = Duration::from_secs(10);
@@ -26,7 +23,11 @@ const MIN_CONNECTION_AGE: Duration = Duration::from_secs(5);
 /// Each moved client registers and subscribes again.
 const MAX_MOVES_PER_ROUND: usize = 500;
 
-/// What a member answers.
+/// Asks a member how many Nacos clients it has.
+#[derive(Serialize, Deserialize)]
+struct LoadQuery;
+
+/// The answer to a [`LoadQuery`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct ConnectionLoad {
     connections: usize,
@@ -86,28 +87,23 @@ async fn ask_members(adapter: &NacosGrpcAdapter) -> Option<Vec<ConnectionLoad>> 
     if !adapter.member.has_other_members() || !adapter.member.has_stable_quorum() {
         return None;
     }
-    let responses = adapter.member.query_members(TOPIC, &[]).await;
-    let loads = responses.into_iter();
-    loads
-        .map(|response| serde_json::from_slice(&response.result.ok()?).ok())
-        .collect()
+    adapter.member.ask(&LoadQuery).await.complete()
 }
 
-impl MemberQueryHandler for ConnectionTable {
-    fn respond(&self, _query: &[u8]) -> Result<Vec<u8>, CallError> {
-        self.member.check_quorum().map_err(|_| CallError::NoQuorum)?;
-        let load = ConnectionLoad {
-            connections: self.len(),
-            is_new: self.member.connected_for() < NEW_MEMBER_TIME,
-        };
-        serde_json::to_vec(&load).map_err(CallError::invalid_message)
-    }
+impl MemberQuery for LoadQuery {
+    const NAME: &'static str = "nacos-load";
+    type Answer = ConnectionLoad;
 }
 
 /// Lets the table answer the other members.
-pub(super) fn handle_members(connections: &Arc<ConnectionTable>) {
-    let handler = Arc::downgrade(connections);
-    connections.member.set_query_handler(TOPIC, handler);
+pub(super) fn answer_members(connections: &Arc<ConnectionTable>) {
+    connections.member.answer(connections, |connections, LoadQuery| {
+        connections.member.check_quorum().map_err(|_| CallError::NoQuorum)?;
+        Ok(ConnectionLoad {
+            connections: connections.len(),
+            is_new: connections.member.connected_for() < NEW_MEMBER_TIME,
+        })
+    });
 }
 
 #[cfg(test)]
