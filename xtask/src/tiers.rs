@@ -14,7 +14,7 @@ use crate::cargo_command::{self, run};
 use crate::doctor::{self, RequiredBy};
 use crate::{dist, fuzz, install, package, paths};
 
-const GOLDEN_DATA: &str = "crates/app/orana-cli/tests/golden/0.1.0.tar.gz";
+const GOLDEN_DATA: &str = "crates/app/orana-cli/tests/golden/data.tar.gz";
 
 /// The parts of tier 3. Each one runs alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -37,7 +37,7 @@ pub(crate) enum NightlyPart {
     Endurance,
     /// The archives and packages of `dist`, and the code for macOS
     Packages,
-    /// A rolling upgrade from the commit that froze the formats, and back; BASELINE_BIN names another build
+    /// A rolling upgrade from the last commit that changed a stored format, and back; BASELINE_BIN names another build
     Upgrades,
     /// The crates of the SDK, packaged and compiled from their packages
     Crates,
@@ -116,7 +116,7 @@ fn run_upgrades(topic: Option<&str>) -> Result<()> {
     run(&mut nextest)
 }
 
-/// Builds the commit that froze the formats, which is the one that recorded the first golden data directory.
+/// Builds the last commit that changed a stored format, which is the one that recorded the golden data directory.
 fn build_baseline() -> Result<PathBuf> {
     let git = || cargo_command::in_repository("git");
     let commits = cargo_command::output(git().args(["log", "--format=%H", "--", GOLDEN_DATA]))?;

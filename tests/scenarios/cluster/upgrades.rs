@@ -1,5 +1,5 @@
 //! A rolling upgrade from an earlier build to this one, and a rollback, while clients write. `BASELINE_BIN` names the
-//! earlier build. This is the test of the frozen peer protocol.
+//! earlier build. This is the test of the peer protocol.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

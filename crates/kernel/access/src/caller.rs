@@ -601,6 +601,8 @@ impl Caller {
         Command {
             issuer: None,
             identities,
+            received_at: None,
+            payer: None,
             action,
         }
     }

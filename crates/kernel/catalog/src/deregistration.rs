@@ -9,14 +9,15 @@ use orana_access::{Caller, Role};
 use orana_core::registry::tree;
 use orana_core::{Address, Category, ServiceKey};
 use orana_member::wall_time;
-use orana_state::{ClientInstance, LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record};
-
-pub use decision::{Holder, NotOwner, Requester};
-pub use history::ClientFingerprint;
-pub(crate) use history::WithdrawalHistory;
+use orana_state::{
+    ClientFingerprint, ClientInstance, LeaseId, RegistrationKey, ServiceDirectory, State, address_of_record,
+};
 
 use crate::{Author, Catalog, CatalogError, Instance, Listing, Registration};
 use history::{WithdrawalId, Withdrawn};
+
+pub use decision::{Holder, NotOwner, Requester};
+pub(crate) use history::WithdrawalHistory;
 
 /// A client's request to remove an instance.
 #[derive(Clone, Debug)]
@@ -94,7 +95,7 @@ impl Deregistration<'_> {
     fn client_instance(&self, is_registered_here: bool) -> Option<ClientInstance> {
         match (&self.requester, &self.target) {
             (Requester::NacosConnection { client, .. }, DeregistrationTarget::At { address, .. }) => {
-                Some(ClientInstance::nacos(self.directory, address, Some(client.0)))
+                Some(ClientInstance::nacos(self.directory, address, Some(*client)))
             }
             _ if is_registered_here => None,
             (Requester::NacosHttp, DeregistrationTarget::At { address, .. }) => {

@@ -37,9 +37,7 @@ pub use config::{
     Version, canary_history, check_permissions, has_document, history, latest_attributes, latest_change,
     offered_document, recorded_writes, recorded_writes_at,
 };
-pub use deregistration::{
-    ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester,
-};
+pub use deregistration::{Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester};
 pub use error::CatalogError;
 pub use health_check::{HttpProbe, ProbeOutcome, ProbeOwner};
 pub use index::{IgnoredEntry, InstanceGroup, Listing, ListingSubscription};

@@ -436,9 +436,12 @@ mod tests {
         let grant = Command {
             issuer: None,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action: CommandAction::Grant {
                 period_ms: 4000,
                 secret: [0; 16],
+                client: None,
             },
         };
         state.apply_command(&grant, &mut Vec::new());

@@ -146,6 +146,7 @@ impl Proposer {
             lease,
             period_ms,
             secret,
+            ..
         } = command.action
             && !self
                 .replica

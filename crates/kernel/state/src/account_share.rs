@@ -6,7 +6,7 @@
 //!
 //! An account's share is checked twice with the same function. A member checks it before it proposes a command, which
 //! keeps a flood out of the log. The state checks it again, because no member knows what the others are proposing. These
-//! numbers are therefore part of the frozen effect of a command.
+//! numbers are therefore part of the effect of a command.
 
 use crate::growth::GrowthKind;
 

@@ -1,21 +1,12 @@
 //! A copy of the state to which one member applies commands that are not in the log. A member without quorum
 //! keeps provisional registrations in it. A fork is never written to disk.
 
-use std::sync::Arc;
-
-use orana_core::Timestamp;
-
-use crate::command::Command;
 use crate::id::Zxid;
 use crate::registry::instance::InstanceRef;
 use crate::state::State;
-use crate::tree::acl::ClientIdentity;
 
 /// The commands of all forks have higher zxids than those of the log.
 const FORK_ORIGIN: i64 = 1 << 61;
-
-/// The scheme of the identity that carries [`Command::client_time`]. No ACL can name it.
-pub(crate) const CLIENT_TIME_SCHEME: &str = "time";
 
 /// What distinguishes a fork from the replicated state.
 #[derive(Clone, Copy, Debug)]
@@ -103,34 +94,10 @@ impl InstanceRef<'_> {
     }
 }
 
-impl Command {
-    /// Sets [`Command::client_time`]. It travels as an identity, which members of each version ignore.
-    #[must_use]
-    pub fn with_client_time(mut self, at: Timestamp) -> Command {
-        let time = ClientIdentity {
-            scheme: Arc::from(CLIENT_TIME_SCHEME),
-            id: at.to_string().into(),
-        };
-        let others = self.identities.iter().filter(|one| *one.scheme != *CLIENT_TIME_SCHEME);
-        self.identities = others.cloned().chain([time]).collect();
-        self
-    }
-
-    /// When a member has received the request for this command. An outage can lie
-    /// between this time and that of its log entry.
-    pub fn client_time(&self) -> Option<Timestamp> {
-        let time = self
-            .identities
-            .last()
-            .filter(|one| *one.scheme == *CLIENT_TIME_SCHEME)?;
-        time.id.parse().ok()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::audit::describe_client;
+    use crate::command::Command;
     use crate::{CommandAction, LeaseId};
 
     #[test]
@@ -144,16 +111,5 @@ mod tests {
             assert_eq!(fork.replicated_zxid(), state.zxid());
             assert_eq!(fork.revision_of(state.zxid()), state.zxid().0);
         }
-    }
-
-    #[test]
-    fn the_time_of_a_client_is_no_part_of_its_description() {
-        let command = Command::of_server(CommandAction::Revoke(LeaseId(1)));
-        assert_eq!(command.client_time(), None);
-        let command = command
-            .with_client_time(Timestamp::from_millis(5))
-            .with_client_time(Timestamp::from_millis(7));
-        assert_eq!(command.client_time(), Some(Timestamp::from_millis(7)));
-        assert_eq!(describe_client(&command.identities), ["", "", ""]);
     }
 }

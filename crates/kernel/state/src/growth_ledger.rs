@@ -17,10 +17,6 @@ use crate::id::LeaseId;
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::audit::describe_client;
 use crate::state::State;
-use crate::tree::acl::ClientIdentity;
-
-/// The scheme of the identity in [`Command::of_server_for`]. It grants nothing, and no client can have it.
-pub(crate) const PAYER_SCHEME: &str = "payer";
 
 /// A hash of an account's name, small enough for every lease to store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -58,31 +54,11 @@ impl AccountId {
     }
 
     fn of_sender(command: &Command) -> Option<AccountId> {
-        if let Some(first) = command.identities.first()
-            && *first.scheme == *PAYER_SCHEME
-        {
-            return first.id.parse().ok().map(AccountId);
+        if command.payer.is_some() {
+            return command.payer;
         }
         let [user, ..] = describe_client(&command.identities);
         (!user.is_empty()).then(|| AccountId::new(user))
-    }
-}
-
-impl Command {
-    /// A command of the server whose growth is charged to the account that has asked for it earlier. `None` stands
-    /// for an anonymous client.
-    pub fn of_server_for(account: Option<AccountId>, action: CommandAction) -> Command {
-        let Some(AccountId(account)) = account else {
-            return Command::of_server(action);
-        };
-        let payer = ClientIdentity {
-            scheme: PAYER_SCHEME.into(),
-            id: account.to_string().into(),
-        };
-        Command {
-            identities: [payer].into(),
-            ..Command::of_server(action)
-        }
     }
 }
 
@@ -243,6 +219,7 @@ impl State {
 mod tests {
     use super::*;
     use crate::audit::USER_SCHEME;
+    use crate::tree::acl::ClientIdentity;
     use crate::{AclEntry, NodeLifetime, WriteOp};
 
     const ROOM: u64 = 100_000;
@@ -255,6 +232,8 @@ mod tests {
         Command {
             issuer,
             identities: [identity].into(),
+            received_at: None,
+            payer: None,
             action,
         }
     }
@@ -306,6 +285,7 @@ mod tests {
         let grant = CommandAction::Grant {
             period_ms: 1_000,
             secret: [0; 16],
+            client: None,
         };
         let Ok(CommandEffect::Granted(lease)) = state.apply_command(&Command::of_server(grant), &mut Vec::new()).result
         else {
@@ -342,6 +322,7 @@ mod tests {
             let grant = CommandAction::Grant {
                 period_ms: 1_000,
                 secret: [0; 16],
+                client: None,
             };
             let CommandEffect::Granted(lease) = apply(&mut state, Command::of_server(grant)) else {
                 panic!("no lease");

@@ -33,7 +33,7 @@ pub use fork::is_provisional_revision;
 pub use growth_ledger::AccountId;
 pub use id::{LeaseId, Zxid};
 pub use leases::heartbeat_status::HeartbeatStatus;
-pub use leases::lease::Lease;
+pub use leases::lease::{ClientFingerprint, Lease};
 pub use leases::members::MemberBatch;
 pub use leases::{heartbeat_status, lease};
 pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};

@@ -11,7 +11,7 @@ use crate::fork::Fork;
 use crate::growth_ledger::GrowthLedger;
 use crate::id::{LeaseId, Zxid};
 use crate::leases::heartbeat_status::HeartbeatStatus;
-use crate::leases::lease::Lease;
+use crate::leases::lease::{ClientFingerprint, Lease};
 use crate::leases::lease_table::LeaseTable;
 use crate::leases::members::Members;
 use crate::outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
@@ -213,7 +213,11 @@ impl State {
 
     fn execute(&mut self, command: &Command, changes: &mut Vec<TreeChange>) -> Result<CommandEffect, RejectionReason> {
         match &command.action {
-            CommandAction::Grant { period_ms, secret } => Ok(self.grant(LeaseId(self.zxid.0), *period_ms, *secret)),
+            CommandAction::Grant {
+                period_ms,
+                secret,
+                client,
+            } => Ok(self.grant(LeaseId(self.zxid.0), *period_ms, *secret, *client)),
             // Two members have generated the same random ID.
             CommandAction::GrantWithId { lease, .. }
                 if self.leases.contains_key(lease) || lease.0 >= Zxid::ORIGIN.0 =>
@@ -224,7 +228,8 @@ impl State {
                 lease,
                 period_ms,
                 secret,
-            } => Ok(self.grant(*lease, *period_ms, *secret)),
+                client,
+            } => Ok(self.grant(*lease, *period_ms, *secret, *client)),
             CommandAction::Revoke(lease) => self.revoke(*lease, changes),
             CommandAction::Write(write) => self.write(command, write, changes),
             CommandAction::Multi(writes) => Ok(CommandEffect::Multi(self.multi(command, writes, changes))),
@@ -268,10 +273,17 @@ impl State {
         }
     }
 
-    pub(crate) fn grant(&mut self, id: LeaseId, period_ms: u32, secret: [u8; 16]) -> CommandEffect {
+    pub(crate) fn grant(
+        &mut self,
+        id: LeaseId,
+        period_ms: u32,
+        secret: [u8; 16],
+        client: Option<ClientFingerprint>,
+    ) -> CommandEffect {
         let lease = Lease {
             period_ms,
             secret,
+            client,
             owned: 0,
             owned_nodes: OwnerList::NONE,
             is_orphaned: false,

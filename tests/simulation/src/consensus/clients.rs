@@ -243,6 +243,8 @@ impl ClientAccess {
         let command = Command {
             issuer: None,
             identities: Arc::from([]),
+            received_at: None,
+            payer: None,
             action,
         };
         let max_wait = Duration::from_secs(3);
@@ -463,11 +465,16 @@ pub(super) async fn hold_leases(access: Arc<ClientAccess>, client: usize) {
         let period = Duration::from_millis(if is_short { random(500..700) } else { random(800..2_000) });
         let (period_ms, secret) = (period.as_millis() as u32, [1; 16]);
         let grant = match random(0..2) {
-            0 => CommandAction::Grant { period_ms, secret },
+            0 => CommandAction::Grant {
+                period_ms,
+                secret,
+                client: None,
+            },
             _ => CommandAction::GrantWithId {
                 lease: LeaseId::drawn(random(0..u64::MAX)),
                 period_ms,
                 secret,
+                client: None,
             },
         };
         let granted = access.write(member, grant).await;

@@ -96,6 +96,7 @@ pub(super) async fn compete(access: Arc<ClientAccess>, client: usize) {
         let grant = CommandAction::Grant {
             period_ms: PERIOD.as_millis() as u32,
             secret: [1; 16],
+            client: None,
         };
         let granted = access.write(member, grant).await;
         if let Some(Ok(CommandOutcome {

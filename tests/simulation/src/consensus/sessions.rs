@@ -48,6 +48,7 @@ pub(super) async fn hold(access: Arc<ClientAccess>, member: usize) {
             lease,
             period_ms: PERIOD.as_millis() as u32,
             secret: [1; 16],
+            client: None,
         };
         let Some(Ok(CommandOutcome { zxid, result: Ok(_) })) = access.write(member, grant).await else {
             continue;

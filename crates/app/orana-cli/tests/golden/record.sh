@@ -1,6 +1,6 @@
 #!/bin/sh
-# Records a data directory and a backup for `frozen_formats.rs`: record.sh ORANA ARCHIVE.tar.gz
-# Run it once for each release that changes a format, and never replace an archive.
+# Records a data directory and a backup for `stored_formats.rs`: record.sh ORANA ARCHIVE.tar.gz
+# Run it after each change of a stored format.
 set -eu
 program=$(realpath "$1")
 archive=$(realpath "$2")

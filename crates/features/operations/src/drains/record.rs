@@ -34,7 +34,7 @@ pub(crate) struct DrainRecord {
     pub(super) processes: BTreeSet<Timestamp>,
     pub(super) directories: Vec<ServiceDirectory>,
     /// Other directories that the address had just left. The drain waits for their subscribers too, but they do not
-    /// affect what it hides or who may see it. An older member ignores this field.
+    /// affect what it hides or who may see it.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) former_directories: BTreeSet<ServiceDirectory>,
     /// The awaited directories that no longer existed. They have no revision to compare lists with, so a longer

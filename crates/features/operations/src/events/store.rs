@@ -84,7 +84,6 @@ pub(crate) struct EventQuery {
     /// Limits the search to the newest files.
     pub(crate) max_files: Option<usize>,
     /// One of these must permit reading an entry, so that other teams' entries do not use up the limit. Empty for all.
-    #[serde(default)]
     pub(crate) scopes: Vec<AccessScopes>,
 }
 

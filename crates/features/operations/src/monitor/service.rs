@@ -149,6 +149,7 @@ async fn keep_registered(
         let grant = CommandAction::Grant {
             period_ms: LEASE_PERIOD.as_millis() as u32,
             secret,
+            client: None,
         };
         if let CommandEffect::Granted(id) = operations.member.propose(Command::of_server(grant)).await?.result? {
             *lease = Some(id);

@@ -367,7 +367,14 @@ mod tests {
     fn link() -> (CopyPlanner, State) {
         let mut state = State::default();
         let (period_ms, secret) = (60_000, [0; 16]);
-        apply(&mut state, CommandAction::Grant { period_ms, secret });
+        apply(
+            &mut state,
+            CommandAction::Grant {
+                period_ms,
+                secret,
+                client: None,
+            },
+        );
         let planner = CopyPlanner {
             site: "west".to_owned(),
             lease: state.leases().next().unwrap().0,

@@ -40,7 +40,11 @@ impl Operations {
         }
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(OperationError::internal)?;
-        let grant = Command::of_server(CommandAction::Grant { period_ms, secret });
+        let grant = Command::of_server(CommandAction::Grant {
+            period_ms,
+            secret,
+            client: None,
+        });
         let CommandEffect::Granted(lease) = self.member.propose(grant).await?.result? else {
             return Err(OperationError::internal("the state has granted no lease"));
         };

@@ -1,9 +1,9 @@
 //! Decides what a client's deregistration removes. It is the only such decision for Nacos, Eureka and `/v1`.
 
 use orana_core::Address;
-use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
+use orana_state::{ClientFingerprint, ClientProtocol, LeaseId, RegistrationKey};
 
-use super::history::{ClientFingerprint, Withdrawn};
+use super::history::Withdrawn;
 
 /// The sender of a deregistration, as far as its protocol identifies it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,6 +10,7 @@ use orana_core::{Address, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
 use orana_member::{MemberHandle, MemberQuery, wall_time};
+use orana_state::ClientFingerprint;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -17,10 +18,6 @@ use xxhash_rust::xxh3::Xxh3;
 const RETENTION: Duration = Duration::from_mins(5);
 /// At most 1.5 MB. The oldest entry makes room for a new one.
 const MAX_ENTRIES: usize = 1 << 16;
-
-/// A hash of what a client reports about itself on each connection. It prevents accidents and is not a credential.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ClientFingerprint(pub [u8; 4]);
 
 /// What a client has withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -43,14 +40,6 @@ struct HistoryEntry {
     id: WithdrawalId,
     withdrawn: Withdrawn,
     at: Timestamp,
-}
-
-impl ClientFingerprint {
-    /// `host` is the address that the client reports, which a load balancer does not change.
-    pub fn new(host: &str, application: &str) -> ClientFingerprint {
-        let hash = stable_hash(&[host.as_bytes(), application.as_bytes()]);
-        ClientFingerprint((hash as u32).to_le_bytes())
-    }
 }
 
 impl WithdrawalId {

@@ -217,6 +217,7 @@ mod tests {
                 let grant = CommandAction::Grant {
                     period_ms: 30_000,
                     secret: [0; 16],
+                    client: None,
                 };
                 let lease = self.apply(None, grant);
                 for service in services {

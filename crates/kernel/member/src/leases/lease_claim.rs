@@ -27,6 +27,8 @@ pub(crate) fn submit(proposer: &Arc<Proposer>, lease: LeaseId, attachments: u32)
     let command = Command {
         issuer: None,
         identities: Arc::from([]),
+        received_at: None,
+        payer: None,
         action: CommandAction::Attach {
             lease,
             attachments,

@@ -197,9 +197,9 @@ impl Overlay {
     }
 
     /// Applies the command of a client of this member, which [`Overlay::accepts`]. It may have waited for a quorum
-    /// since its [`Command::client_time`].
+    /// since its [`Command::received_at`].
     pub(super) fn write(&mut self, command: &Command, now: Timestamp, observers: &Observers) -> CommandOutcome {
-        let last_contact_at = command.client_time().unwrap_or(now);
+        let last_contact_at = command.received_at.unwrap_or(now);
         let previous = Subject::of(&command.action).and_then(|subject| self.changed_at(&subject));
         if previous.is_some_and(|previous| last_contact_at < previous && previous < now) {
             // A later command of the client has overtaken this one, and has replaced its effect.

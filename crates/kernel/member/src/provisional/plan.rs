@@ -95,7 +95,7 @@ impl MergeStep {
 
     /// The command, stamped with the time of the client's request.
     pub(super) fn timed_command(&self) -> Command {
-        self.command.clone().with_client_time(self.at)
+        self.command.clone().received(self.at)
     }
 }
 
@@ -277,6 +277,7 @@ impl Overlay {
                 lease: id,
                 period_ms,
                 secret,
+                client: self.state.lease(id).and_then(|lease| lease.client),
             };
             let change = Change {
                 at: self.began_at,
@@ -420,7 +421,7 @@ pub(super) fn repeated_ending(subject: &Subject, replicated: &State, last: Optio
         },
         Subject::Instance(_) => return None,
     };
-    Some(Command::of_server(action).with_client_time(ending.at))
+    Some(Command::of_server(action).received(ending.at))
 }
 
 /// The commands that keep the instances of an unrenewed lease out of the lists. A new leader gives each lease its full

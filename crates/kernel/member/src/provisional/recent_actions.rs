@@ -16,7 +16,7 @@ const GENERATION_SIZE: usize = 100_000;
 /// The last command of a client for a subject. Of two actions, the greater one counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct ClientAction {
-    /// As [`Command::client_time`]. For a shared lease, it is that of its last registration, or the highest
+    /// As [`Command::received_at`]. For a shared lease, it is that of its last registration, or the highest
     /// time if the lease has ended, because nothing undoes that.
     pub(super) at: Timestamp,
     pub(super) is_ending: bool,
@@ -41,7 +41,7 @@ struct Generations {
 impl RecentActions {
     /// Called for each command of the log.
     pub(crate) fn record(&self, command: &Command, outcome: &CommandOutcome) {
-        let Some(at) = command.client_time() else {
+        let Some(at) = command.received_at else {
             return;
         };
         if crate::simulation::has_bug(crate::simulation::Bug::BlindMerge) {

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_state::{Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
+use orana_state::{ClientFingerprint, Command, CommandAction, CommandOutcome, LeaseId, RegistrationKey, State};
 
 use super::ProvisionalStatus;
 use super::overlay::{Observers, Overlay, Subject, is_ending};
@@ -93,15 +93,26 @@ impl MemberHandle {
 
     /// The command that creates a lease for instances. In a cluster its ID is random, so that a minority can grant it,
     /// and can grant it again after the side with quorum has expired it.
-    pub fn instance_lease_grant(&self, period_ms: u32, secret: [u8; 16], random: u64) -> CommandAction {
+    pub fn instance_lease_grant(
+        &self,
+        period_ms: u32,
+        secret: [u8; 16],
+        client: Option<ClientFingerprint>,
+        random: u64,
+    ) -> CommandAction {
         if self.local.may_have_overlay() {
             CommandAction::GrantWithId {
                 lease: LeaseId::drawn(random),
                 period_ms,
                 secret,
+                client,
             }
         } else {
-            CommandAction::Grant { period_ms, secret }
+            CommandAction::Grant {
+                period_ms,
+                secret,
+                client,
+            }
         }
     }
 
@@ -121,7 +132,7 @@ impl MemberHandle {
         if !local.may_have_overlay() || Subject::of(&command.action).is_none() {
             return local.propose_with_capacity(command).await;
         }
-        let command = command.with_client_time(wall_time());
+        let command = command.received(wall_time());
         if let Some(result) = local.write_to_overlay_when_ready(&command).await {
             return result;
         }
@@ -238,7 +249,7 @@ impl LocalMember {
         if !self.may_have_overlay() {
             return self.submit(command, 64, Arc::new(IgnoreOutcome), 0);
         }
-        let command = command.with_client_time(wall_time());
+        let command = command.received(wall_time());
         if !self.end_in_overlay(&command) {
             let fallback = ProvisionalFallback {
                 member: Arc::downgrade(self),

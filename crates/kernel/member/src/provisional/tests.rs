@@ -44,7 +44,7 @@ impl Quorum {
     }
 
     fn request(&mut self, command: Command, at: Timestamp) {
-        self.apply(&command.with_client_time(at), at);
+        self.apply(&command.received(at), at);
     }
 
     fn expire(&mut self, port: u16, at: Timestamp) {

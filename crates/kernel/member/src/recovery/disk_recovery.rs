@@ -148,6 +148,8 @@ mod tests {
         let command = Command {
             issuer: None,
             identities: Arc::from([]),
+            received_at: None,
+            payer: None,
             action: CommandAction::Write(write),
         };
         let outcome = member.propose(command).await?;

@@ -150,6 +150,8 @@ impl Member {
         let command = Command {
             issuer,
             identities: Arc::from([]),
+            received_at: None,
+            payer: None,
             action,
         };
         let runtime = self.runtime.as_ref().expect("the member runs");
@@ -162,6 +164,7 @@ impl Member {
         let grant = CommandAction::Grant {
             period_ms: period.as_millis() as u32,
             secret: [1; 16],
+            client: None,
         };
         match self.propose(None, grant).result {
             Ok(CommandEffect::Granted(lease)) => lease,

@@ -32,6 +32,8 @@ fn create(issuer: Option<LeaseId>, path: &str, lifetime: NodeLifetime) -> Comman
     Command {
         issuer,
         identities: Arc::from([]),
+        received_at: None,
+        payer: None,
         action: CommandAction::Write(write),
     }
 }
@@ -40,11 +42,14 @@ async fn lease(member: &MemberHandle, period_ms: u32) -> LeaseId {
     let action = CommandAction::Grant {
         period_ms,
         secret: [1; 16],
+        client: None,
     };
     let outcome = member
         .propose(Command {
             issuer: None,
             identities: Arc::from([]),
+            received_at: None,
+            payer: None,
             action,
         })
         .await
@@ -366,6 +371,8 @@ async fn writes_are_rejected_below_the_disk_reserve_while_reads_work() {
     let revoke = Command {
         issuer: None,
         identities: Arc::from([]),
+        received_at: None,
+        payer: None,
         action: CommandAction::Revoke(session),
     };
     let outcome = member.propose(revoke).await.expect("propose");

@@ -245,8 +245,7 @@ fn measure(steps: &[Step], scale: usize) -> (Duration, f64) {
     let mut state = State::new();
     let grant = CommandAction::Grant {
         period_ms: 1000,
-        secret: [0; 16],
-    };
+        secret: [0; 16], client: None };
     state.apply_command(&Command::of_server(grant), &mut Vec::new());
     let mut last = (Duration::ZERO, 0.0);
     for mut action in steps.iter().flat_map(|step| step.build(scale)) {
@@ -254,6 +253,8 @@ fn measure(steps: &[Step], scale: usize) -> (Duration, f64) {
         let command = Command {
             issuer: Some(SESSION),
             identities: Arc::default(),
+            received_at: None,
+            payer: None,
             action,
         };
         let command_bytes = postcard::experimental::serialized_size(&command).expect("an encoding");

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::growth_ledger::AccountId;
 use crate::tree::owner_list::OwnerList;
@@ -16,6 +17,8 @@ pub struct Lease {
     pub period_ms: u32,
     /// A client presents this secret to resume the lease.
     pub secret: [u8; 16],
+    /// Identifies the client, if the lease belongs to a connection.
+    pub client: Option<ClientFingerprint>,
     /// Number of nodes owned by the lease.
     pub owned: u32,
     pub(crate) owned_nodes: OwnerList,
@@ -26,13 +29,19 @@ pub struct Lease {
     pub(crate) account: Option<AccountId>,
 }
 
-impl Lease {
-    /// The first bytes of the secret. If the lease belongs to a connection, they are a hash that identifies the client.
-    pub fn client_fingerprint(&self) -> [u8; 4] {
-        let [a, b, c, d, ..] = self.secret;
-        [a, b, c, d]
-    }
+/// A hash of what a client reports about itself on each connection. It prevents accidents and is not a credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct ClientFingerprint(pub [u8; 4]);
 
+impl ClientFingerprint {
+    /// `host` is the address that the client reports, which a load balancer does not change.
+    pub fn new(host: &str, application: &str) -> ClientFingerprint {
+        let hash = xxh3_64(format!("{host}\0{application}").as_bytes());
+        ClientFingerprint((hash as u32).to_le_bytes())
+    }
+}
+
+impl Lease {
     /// [`Lease::period_ms`] as a duration.
     pub fn period(&self) -> Duration {
         Duration::from_millis(u64::from(self.period_ms))

@@ -131,6 +131,8 @@ mod tests {
         let command = Command {
             issuer,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action,
         };
         state.apply_command(&command, &mut Vec::new()).result
@@ -162,6 +164,7 @@ mod tests {
         let grant = CommandAction::Grant {
             period_ms: 1000,
             secret: [0; 16],
+            client: None,
         };
         let Ok(CommandEffect::Granted(lease)) = perform(&mut state, 1, None, grant) else {
             panic!("no lease");

@@ -15,9 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use self::areas::{AREAS, CHANGES, CLIENT_WRITES, area_of};
 use crate::command::{Command, CommandAction, WriteOp};
-use crate::fork::CLIENT_TIME_SCHEME;
 use crate::growth::namespace_of_config;
-use crate::growth_ledger::PAYER_SCHEME;
 use crate::id::{LeaseId, Zxid};
 use crate::outcome::{CommandEffect, RejectionReason};
 use crate::records::area::Area;
@@ -122,9 +120,7 @@ pub struct AuditHeader {
 /// User, protocol adapter and IP address of a client; empty if unknown. The first identity has the address.
 pub fn describe_client(identities: &[ClientIdentity]) -> [&str; 3] {
     let user = identities.iter().rfind(|identity| *identity.scheme == *USER_SCHEME);
-    let first = identities
-        .first()
-        .filter(|first| ![CLIENT_TIME_SCHEME, PAYER_SCHEME].contains(&&*first.scheme));
+    let first = identities.first();
     let (protocol, address) = first.map_or(("", ""), |first| (&first.scheme, &first.id));
     [
         user.map_or("", |user| &user.id),

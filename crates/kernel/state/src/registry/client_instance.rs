@@ -8,7 +8,7 @@ use std::sync::Arc;
 use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
-use crate::leases::lease::Lease;
+use crate::leases::lease::ClientFingerprint;
 use crate::registry::instance::{Address, address_of_record};
 use crate::registry::registration::{ClientProtocol, RegistrationKey};
 use crate::registry::suspect::ServiceDirectory;
@@ -22,13 +22,17 @@ pub struct ClientInstance {
     directory: Arc<str>,
     /// The address for Nacos, and the instance ID for Eureka.
     name: Arc<str>,
-    /// The [`Lease::client_fingerprint`] of a client with a connection.
-    client: Option<[u8; 4]>,
+    /// The [`Lease::client`](crate::Lease::client) of a client with a connection.
+    client: Option<ClientFingerprint>,
 }
 
 impl ClientInstance {
-    /// An instance of a Nacos client. `client` is its [`Lease::client_fingerprint`] if it uses gRPC.
-    pub fn nacos(directory: &ServiceDirectory, address: &Address<'_>, client: Option<[u8; 4]>) -> ClientInstance {
+    /// An instance of a Nacos client. `client` is its [`Lease::client`](crate::Lease::client) if it uses gRPC.
+    pub fn nacos(
+        directory: &ServiceDirectory,
+        address: &Address<'_>,
+        client: Option<ClientFingerprint>,
+    ) -> ClientInstance {
         ClientInstance {
             protocol: ClientProtocol::Nacos,
             namespace: directory.namespace.clone(),
@@ -64,7 +68,7 @@ impl State {
         match key.protocol {
             ClientProtocol::Nacos => {
                 let address = address_of_record(registration.record)?;
-                let client = key.client.map(|_| Lease::client_fingerprint(lease));
+                let client = key.client.and(lease.client);
                 Some(ClientInstance::nacos(&directory, &address, client))
             }
             ClientProtocol::Eureka => Some(ClientInstance::eureka(&directory, &key.name)),

@@ -8,7 +8,6 @@ use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
 
 use crate::command::{Command, CommandAction, WriteOp};
-use crate::fork::CLIENT_TIME_SCHEME;
 use crate::growth_ledger::AccountId;
 use crate::id::Zxid;
 use crate::outcome::CommandEffect;
@@ -152,18 +151,14 @@ pub(crate) fn encoded_parameter<'a>(url: &'a str, key: &str) -> &'a str {
 impl InstanceChange<'_> {
     /// Whether a client has sent the command, and not the server itself.
     pub fn is_from_client(&self) -> bool {
-        has_client(self.identities)
+        !self.identities.is_empty()
     }
-}
-
-fn has_client(identities: &[ClientIdentity]) -> bool {
-    identities.iter().any(|one| *one.scheme != *CLIENT_TIME_SCHEME)
 }
 
 /// Whether the instances that a command removes were given up by their client.
 pub(crate) fn is_deregistration(command: &Command) -> bool {
     let event = event_of(command, ChangeKind::Deleted);
-    matches!(event, InstanceEvent::Removed | InstanceEvent::Closed) && has_client(&command.identities)
+    matches!(event, InstanceEvent::Removed | InstanceEvent::Closed) && !command.identities.is_empty()
 }
 
 /// Follows the instances. It is called while the state is locked, so it must be fast and must not block.

@@ -155,7 +155,7 @@ impl State {
         let mut suspect = id;
         if registrations.len() < lease.owned as usize {
             suspect = LeaseId(self.zxid.0);
-            self.grant(suspect, lease.period_ms, lease.secret);
+            self.grant(suspect, lease.period_ms, lease.secret, lease.client);
             if let Some(successor) = self.leases.get_mut(&suspect) {
                 successor.account = lease.account;
             }

@@ -61,6 +61,8 @@ mod tests {
         let command = Command {
             issuer: None,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action,
         };
         state
@@ -113,6 +115,7 @@ mod tests {
         let grant = CommandAction::Grant {
             period_ms: 1000,
             secret: [7; 16],
+            client: None,
         };
         let CommandEffect::Granted(lease) = perform(&mut state, 1, grant) else {
             panic!("no lease");

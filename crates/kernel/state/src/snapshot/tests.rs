@@ -21,6 +21,8 @@ fn step(state: &mut State, issuer: Option<LeaseId>, action: CommandAction) -> Co
     let command = Command {
         issuer,
         identities: Arc::from([everything]),
+        received_at: None,
+        payer: None,
         action,
     };
     state.apply_command(&command, &mut Vec::new())
@@ -54,6 +56,7 @@ fn sample_state() -> State {
         let grant = CommandAction::Grant {
             period_ms: 4_000,
             secret: [9; 16],
+            client: None,
         };
         step(&mut state, None, grant);
     }
@@ -290,6 +293,7 @@ fn every_single_corruption_is_rejected_or_gives_a_usable_state() {
         let grant = CommandAction::Grant {
             period_ms: 4_000,
             secret: [9; 16],
+            client: None,
         };
         step(&mut state, None, grant);
     }

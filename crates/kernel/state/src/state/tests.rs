@@ -28,6 +28,8 @@ impl Fixture {
         let command = Command {
             issuer,
             identities: Arc::from([]),
+            received_at: None,
+            payer: None,
             action,
         };
         let mut applied = self.state.apply(&LogEntry {
@@ -45,6 +47,7 @@ impl Fixture {
                 CommandAction::Grant {
                     period_ms: 4000,
                     secret: [7; 16],
+                    client: None,
                 },
             )
             .0
@@ -394,6 +397,7 @@ fn a_member_can_draw_the_id_of_a_lease() {
         lease,
         period_ms: 4000,
         secret: [secret; 16],
+        client: None,
     };
     assert_eq!(fixture.run(None, grant(1)).0.result, Ok(CommandEffect::Granted(lease)));
     assert!(

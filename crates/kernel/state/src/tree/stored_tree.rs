@@ -81,7 +81,7 @@ impl StateBuilder {
 
     /// Adds a lease with any id, before its nodes. No command will get this id as long as the lease exists.
     pub fn add_lease(&mut self, id: LeaseId, period_ms: u32, secret: [u8; 16]) {
-        self.state.grant(id, period_ms, secret);
+        self.state.grant(id, period_ms, secret, None);
     }
 
     /// Adds a node after its parent and its older siblings. A reserved node is overwritten, except for the list of
@@ -247,6 +247,7 @@ mod tests {
         let grant = Command::of_server(CommandAction::Grant {
             period_ms: 4000,
             secret: [2; 16],
+            client: None,
         });
         let outcome = state.apply_command(&grant, &mut Vec::new());
         assert_eq!(outcome.result, Ok(CommandEffect::Granted(LeaseId(Zxid::ORIGIN.0 + 3))));

@@ -254,6 +254,7 @@ fn apply(state: &mut State, client: usize, step: Step) -> Vec<Event> {
         let grant = CommandAction::Grant {
             period_ms: 4000,
             secret: [0; 16],
+            client: None,
         };
         state.apply_command(&Command::of_server(grant), &mut Vec::new());
     }

@@ -44,6 +44,7 @@ fn open_session(state: &mut State) -> LeaseId {
     let grant = CommandAction::Grant {
         period_ms: 4000,
         secret: [1; 16],
+        client: None,
     };
     match apply(state, None, grant) {
         Ok(CommandEffect::Granted(lease)) => lease,

@@ -208,6 +208,7 @@ impl Site {
         let grant = CommandAction::Grant {
             period_ms: 1000,
             secret: [0; 16],
+            client: None,
         };
         let Ok(CommandEffect::Granted(lease)) = self.apply(None, grant) else {
             panic!("a grant cannot fail");

@@ -260,7 +260,7 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
     let period_ms = ttl.as_millis() as u32;
     let grant = server
         .member()
-        .instance_lease_grant(period_ms, secret, id_source(secret));
+        .instance_lease_grant(period_ms, secret, None, id_source(secret));
     let lease = match server.propose_for_lease(grant).await?? {
         CommandEffect::Granted(id) => LeaseToken {
             id,

@@ -68,7 +68,16 @@ impl RegistrationWriter {
         let period_ms = u32::try_from(period.as_millis()).unwrap_or(u32::MAX);
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(RegisterError::NoRandomness)?;
-        let outcome = self.propose(None, CommandAction::Grant { period_ms, secret }).await?;
+        let outcome = self
+            .propose(
+                None,
+                CommandAction::Grant {
+                    period_ms,
+                    secret,
+                    client: None,
+                },
+            )
+            .await?;
         match outcome.result {
             Ok(CommandEffect::Granted(lease)) => Ok(lease),
             Ok(_) => Err(MemberError::OutcomeUnknown(UnknownOutcome::MissingLease).into()),
@@ -117,6 +126,8 @@ impl RegistrationWriter {
         let command = Command {
             issuer,
             identities: self.identities.clone(),
+            received_at: None,
+            payer: None,
             action,
         };
         self.member.propose(command).await
@@ -175,6 +186,8 @@ mod tests {
         let command = Command {
             issuer,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action,
         };
         let entry = LogEntry {
@@ -199,6 +212,7 @@ mod tests {
         let grant = CommandAction::Grant {
             period_ms: 1000,
             secret: [0; 16],
+            client: None,
         };
         match apply(state, None, grant).result {
             Ok(CommandEffect::Granted(lease)) => lease,

@@ -50,6 +50,8 @@ async fn perform(member: &MemberHandle, issuer: Option<LeaseId>, action: Command
     let command = Command {
         issuer,
         identities: Arc::from([]),
+        received_at: None,
+        payer: None,
         action,
     };
     let outcome = member.propose(command).await.expect("an outcome");
@@ -145,6 +147,7 @@ async fn a_registration_that_cannot_be_restored_does_not_affect_others() {
     let grant = CommandAction::Grant {
         period_ms: 60_000,
         secret: [1; 16],
+        client: None,
     };
     let CommandEffect::Granted(other) = perform(&member, None, grant).await else {
         panic!("no lease");

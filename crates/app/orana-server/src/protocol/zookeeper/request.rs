@@ -446,6 +446,8 @@ impl ClientConnection {
         let mut command = Command {
             issuer: self.session.get().map(|session| session.lease),
             identities: self.queue.lock().identities.clone(),
+            received_at: None,
+            payer: None,
             action,
         };
         acls::clear_foreign_groups(&mut command.action, |path| {

@@ -74,8 +74,13 @@ pub(super) fn decide_connect(
                 lease: LeaseId::drawn(random),
                 period_ms,
                 secret,
+                client: None,
             },
-            Some(Err(_)) | None => CommandAction::Grant { period_ms, secret },
+            Some(Err(_)) | None => CommandAction::Grant {
+                period_ms,
+                secret,
+                client: None,
+            },
         };
         return ConnectDecision::New { grant, timeout_ms };
     }

@@ -25,6 +25,7 @@ impl FollowingSite {
         site.apply(CommandAction::Grant {
             period_ms: 1_000,
             secret: [0; 16],
+            client: None,
         });
         site.link = LeaseId(site.state.zxid().0);
         site.write(LinkRecord::set_lease("west", Some(site.link)));

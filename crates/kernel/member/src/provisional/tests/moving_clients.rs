@@ -49,7 +49,7 @@ fn a_registration_without_a_change_wins_over_an_earlier_ending_at_another_minori
 
 #[test]
 fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
-    let waiting = register(1, "new").with_client_time(CUT);
+    let waiting = register(1, "new").received(CUT);
     let mut quorum = Quorum::default();
     let mut overlay = quorum.isolate();
     quorum.request(deregister(1), after_cut(1000));
@@ -58,7 +58,7 @@ fn a_command_that_has_waited_counts_from_the_time_of_its_client() {
     assert!(listed(&quorum.state).is_empty());
 
     let mut overlay = Quorum::default().isolate();
-    overlay.write(&deregister(1).with_client_time(after_cut(1000)), after_cut(2000), &[]);
+    overlay.write(&deregister(1).received(after_cut(1000)), after_cut(2000), &[]);
     assert!(overlay.write(&waiting, after_cut(2000), &[]).result.is_ok());
     assert!(listed(&overlay.state).is_empty());
 }
@@ -70,7 +70,7 @@ fn a_merge_repairs_what_a_late_command_has_overwritten() {
     overlay.write(&register(1, "new"), after_cut(1), &[]);
     // Another member of the minority merges first.
     quorum.merge(&overlay, after_cut(100));
-    quorum.apply(&register(1, "old").with_client_time(CUT), after_cut(101));
+    quorum.apply(&register(1, "old").received(CUT), after_cut(101));
     quorum.merge(&overlay, after_cut(102));
     assert_eq!(listed(&quorum.state), ["new:1"]);
 }
@@ -136,6 +136,7 @@ fn connect(lease: LeaseId, at: Timestamp) -> [Command; 2] {
         lease,
         period_ms: PERIOD_MS as u32,
         secret: [1; 16],
+        client: Some(orana_state::ClientFingerprint([1; 4])),
     };
     let registration = CommandAction::Register(Registration {
         key: connection_key(lease),
@@ -143,7 +144,7 @@ fn connect(lease: LeaseId, at: Timestamp) -> [Command; 2] {
         record: InstanceRecord::new("new", 1, Default::default()).encode(),
         owner: RegistrationOwner::Lease(lease),
     });
-    [grant, registration].map(|action| Command::of_server(action).with_client_time(at))
+    [grant, registration].map(|action| Command::of_server(action).received(at))
 }
 
 #[test]

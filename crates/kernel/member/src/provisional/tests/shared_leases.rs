@@ -11,6 +11,7 @@ fn grant() -> Command {
         lease: lease(),
         period_ms: PERIOD_MS as u32,
         secret: [1; 16],
+        client: Some(orana_state::ClientFingerprint([1; 4])),
     })
 }
 

@@ -333,10 +333,13 @@ fn the_encodings_on_disk_do_not_change() -> TestResult {
     ];
 
     let golden = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/raft.txt");
+    if std::env::var_os("UPDATE_SNAPSHOTS").is_some() {
+        std::fs::write(golden, lines.concat())?;
+    }
     assert_eq!(
         lines.concat(),
         std::fs::read_to_string(golden)?,
-        "a frozen format changed; see \"Stored formats\" in CONTRIBUTING.md"
+        "a stored format changed; see \"Stored formats\" in CONTRIBUTING.md"
     );
     Ok(())
 }

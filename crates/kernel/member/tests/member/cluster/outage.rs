@@ -76,10 +76,13 @@ fn a_new_client_has_its_lease_before_there_is_a_quorum() {
     let grant = Command {
         issuer: None,
         identities: Arc::from([]),
+        received_at: None,
+        payer: None,
         action: CommandAction::GrantWithId {
             lease,
             period_ms: 4000,
             secret: [5; 16],
+            client: None,
         },
     };
     let handle = members[0].handle().clone();

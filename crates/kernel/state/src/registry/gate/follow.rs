@@ -165,7 +165,7 @@ impl State {
         for departure in departures {
             self.record_departure(&departure, is_deregistration(command));
         }
-        let was_provisional = command.client_time().is_some_and(|at| self.at - at > MAX_LOG_DELAY);
+        let was_provisional = command.received_at.is_some_and(|at| self.at - at > MAX_LOG_DELAY);
         for arrival in arrivals.iter().filter(|_| !was_provisional) {
             self.hold_if_new(arrival, changes);
         }

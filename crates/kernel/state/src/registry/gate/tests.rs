@@ -90,6 +90,7 @@ impl Fixture {
         let grant = CommandAction::Grant {
             period_ms: 10_000,
             secret: [0; 16],
+            client: None,
         };
         LeaseId(self.apply(Command::of_server(grant)).0)
     }
@@ -263,7 +264,7 @@ fn nothing_is_held_without_quorum_or_because_of_a_merge() {
     let (mut fixture, _) = Fixture::new();
     fixture.register("new");
     let lease = fixture.connect();
-    let provisional = registration("later", lease).with_client_time(fixture.now);
+    let provisional = registration("later", lease).received(fixture.now);
 
     let mut fork = fixture.state.fork(Zxid::of_new_fork(1));
     fork.apply_command(&provisional, &mut Vec::new());

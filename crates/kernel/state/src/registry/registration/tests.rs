@@ -40,6 +40,8 @@ impl Registry {
         let command = Command {
             issuer,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action,
         };
         let mut applied = self.state.apply(&LogEntry {
@@ -95,6 +97,7 @@ fn grant() -> CommandAction {
     CommandAction::Grant {
         period_ms: 4000,
         secret: [1; 16],
+        client: None,
     }
 }
 

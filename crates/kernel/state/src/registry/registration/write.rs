@@ -66,7 +66,7 @@ impl State {
                     }
                     _ => {
                         let lease = LeaseId(self.zxid.0);
-                        self.grant(lease, period_ms, secret);
+                        self.grant(lease, period_ms, secret, None);
                         lease
                     }
                 };

@@ -12,11 +12,14 @@ static WRITTEN: LazyLock<(Vec<Vec<u8>>, u128)> = LazyLock::new(|| {
     let command = |issuer, action| Command {
         issuer,
         identities: [].into(),
+        received_at: None,
+        payer: None,
         action,
     };
     let grant = CommandAction::Grant {
         period_ms: 4_000,
         secret: [3; 16],
+        client: None,
     };
     let mut commands = vec![command(None, grant)];
     let owner = orana_state::LeaseId(state.zxid().0 + 1);

@@ -71,6 +71,8 @@ impl History {
         let server_command = |action| Command {
             issuer: None,
             identities: [].into(),
+            received_at: None,
+            payer: None,
             action,
         };
         Some(match step {
@@ -78,6 +80,7 @@ impl History {
             Step::Grant(seed) => server_command(CommandAction::Grant {
                 period_ms: u32::from(*seed) * 7,
                 secret: [*seed as u8; 16],
+                client: None,
             }),
             Step::Revoke(at) => server_command(CommandAction::Revoke(self.live(*at).unwrap_or(LeaseId(1)))),
             Step::Reap(place) => server_command(CommandAction::Reap(self.path(&self.known_paths(), place).into())),
@@ -132,6 +135,8 @@ impl History {
                     id: id.into(),
                 })
                 .collect(),
+            received_at: None,
+            payer: None,
             action,
         }
     }

@@ -107,7 +107,7 @@ impl Model {
 
     fn execute(&mut self, by: &Command, changes: &mut Vec<ObservedChange>) -> Result<CommandEffect, RejectionReason> {
         match &by.action {
-            CommandAction::Grant { period_ms, secret } => {
+            CommandAction::Grant { period_ms, secret, .. } => {
                 let id = LeaseId(self.zxid);
                 self.leases.insert(id, (*period_ms, *secret));
                 Ok(CommandEffect::Granted(id))
@@ -116,6 +116,7 @@ impl Model {
                 lease,
                 period_ms,
                 secret,
+                ..
             } => {
                 self.leases.insert(*lease, (*period_ms, *secret));
                 Ok(CommandEffect::Granted(*lease))

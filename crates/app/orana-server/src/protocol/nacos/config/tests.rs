@@ -88,6 +88,8 @@ async fn write(member: &MemberHandle, path: &str, data: Option<&str>) {
     let command = Command {
         issuer: None,
         identities: [].into(),
+        received_at: None,
+        payer: None,
         action: CommandAction::Write(operation),
     };
     let outcome = member.propose(command).await.expect("an outcome");

@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::Caller;
-use orana_catalog::{ClientFingerprint, ClientLabel, ConfigClient, ConfigSubscription};
+use orana_catalog::{ClientLabel, ConfigClient, ConfigSubscription};
 use orana_core::Address;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::{
     ClientShare, ConnectionLoss, LeaseHolder, LostLease, MemberHandle, PendingWakeups, TrackedConnection,
 };
-use orana_state::LeaseId;
+use orana_state::{ClientFingerprint, LeaseId};
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 use xxhash_rust::xxh3::Xxh3DefaultBuilder;

@@ -7,10 +7,9 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_catalog::ClientFingerprint;
 use orana_member::panic_policy::Mutex;
 use orana_member::{CONNECTION_LEASE_PERIOD, LeaseDeadline, LeaseHolder, MemberError, MemberHandle, UnknownOutcome};
-use orana_state::{Command, CommandEffect, LeaseId};
+use orana_state::{ClientFingerprint, Command, CommandEffect, LeaseId};
 
 use crate::protocol::nacos::naming::EarlierWrites;
 
@@ -72,11 +71,10 @@ impl ConnectionLease {
         }
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(LeaseError::NoRandomness)?;
-        for (slot, byte) in secret.iter_mut().zip(client.0) {
-            *slot = byte;
-        }
         let period_ms = u32::try_from(CONNECTION_LEASE_PERIOD.as_millis()).unwrap_or(u32::MAX);
-        let grant = self.member.instance_lease_grant(period_ms, secret, rand::random());
+        let grant = self
+            .member
+            .instance_lease_grant(period_ms, secret, Some(client), rand::random());
         let outcome = self.member.propose_for_instance(Command::of_server(grant)).await?;
         let Ok(CommandEffect::Granted(id)) = outcome.result else {
             return Err(MemberError::OutcomeUnknown(UnknownOutcome::MissingLease).into());
@@ -125,9 +123,5 @@ impl ConnectionLease {
 
 /// Whether a lease was granted to a connection of a client with this fingerprint.
 pub(super) fn was_granted_to(member: &MemberHandle, lease: LeaseId, client: ClientFingerprint) -> bool {
-    member.read_instances(|state| {
-        state
-            .lease(lease)
-            .is_some_and(|lease| lease.client_fingerprint() == client.0)
-    })
+    member.read_instances(|state| state.lease(lease).is_some_and(|lease| lease.client == Some(client)))
 }

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use orana_access::Caller;
 use orana_catalog::{
-    CatalogError, ClientFingerprint, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, Requester,
-    ServiceId,
+    CatalogError, Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, Requester, ServiceId,
 };
-use orana_state::{LeaseId, RegistrationKey};
+use orana_state::{ClientFingerprint, LeaseId, RegistrationKey};
 use orana_wire::nacos::Instance;
 
 use super::{NamingError, NamingService, registration};

@@ -1,4 +1,4 @@
-//! The current build reads the data directory and the backup that `tests/golden/record.sh` recorded with version 0.1.0.
+//! The current build reads the data directory and the backup that `tests/golden/record.sh` recorded.
 
 use std::fs;
 use std::path::Path;
@@ -31,7 +31,7 @@ const EXPECTED: [(&str, &[&str]); 13] = [
 
 fn unpack() -> TempDir {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory");
-    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/0.1.0.tar.gz");
+    let archive = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/data.tar.gz");
     let mut tar = Command::new("tar");
     let status = tar.arg("-xzf").arg(archive).current_dir(&directory).status();
     assert!(status.expect("tar starts").success());
