@@ -19,6 +19,7 @@ mod limits;
 mod listener;
 mod request_permit;
 mod route;
+mod settings;
 mod supervisor;
 #[cfg(test)]
 mod tests;
@@ -41,12 +42,12 @@ use self::limits::AdmissionLimits;
 pub(crate) use self::listener::{ClientListener, OpenedConnection};
 use self::request_permit::RequestCounts;
 pub(crate) use self::request_permit::RequestPermit;
-pub(crate) use self::route::ClientRoute;
 use self::route::{AddressGroup, TrustedProxies};
+pub(crate) use self::route::{ClientRoute, is_loopback};
+pub use self::settings::{HostCapacity, TransportSettings};
 pub(crate) use self::supervisor::{PlainRequestHandler, RpcSupervisor};
 pub(crate) use self::unauthenticated_sessions::UnauthenticatedSession;
 use self::unauthenticated_sessions::UnauthenticatedSessions;
-use crate::config::ServerConfig;
 use crate::scheduler::Scheduler;
 
 /// Interval at which the connections without a login are checked.
@@ -135,11 +136,11 @@ impl PortKind {
 
 impl Admission {
     /// `open_files` is the limit of the process, if it has one.
-    pub(crate) fn new(config: &ServerConfig, open_files: Option<u64>) -> Arc<Admission> {
-        let limits = AdmissionLimits::new(config, open_files);
+    pub(crate) fn new(config: &TransportSettings, host: HostCapacity) -> Arc<Admission> {
+        let limits = AdmissionLimits::new(config, host);
         if limits.is_limited_by_files {
             tracing::info!(
-                open_files,
+                open_files = host.open_files,
                 "the open file limit allows {} connections from clients, fewer than `max-connections` or the memory would; raise it \
                  with `ulimit -n` or `LimitNOFILE`",
                 limits.connections

@@ -8,6 +8,7 @@
 //! ```
 
 mod adapters;
+mod bridges;
 mod certificates;
 mod development;
 mod fingerprint;
@@ -36,17 +37,18 @@ use tokio::sync::watch;
 
 use self::adapters::Adapters;
 use self::certificates::load_identity;
-pub use self::development::has_accounts;
 use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
-pub use self::ready_report::ReadyReport;
-use crate::admission::{Admission, ClientListener, RpcSupervisor};
-use crate::config::{ServerConfig, TlsMode};
+use crate::admission::{Admission, ClientListener, HostCapacity, RpcSupervisor};
+use crate::config::{ServerConfig, TlsMode, memory};
 use crate::http;
 use crate::member_addresses::{AdvertisedPort, announce_address};
 use crate::protocol::{dubbo, nacos, zookeeper};
+
+pub use self::development::has_accounts;
+pub use self::ready_report::ReadyReport;
 
 /// Maximum time for connections to close, and then again for accepted writes to finish.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -133,7 +135,11 @@ async fn run_until_shutdown(
 ) -> Result<(), ServerError> {
     let started = Instant::now();
     let config = Arc::new(config);
-    let admission = Admission::new(&config, raise_descriptor_limit());
+    let host = HostCapacity {
+        open_files: raise_descriptor_limit(),
+        memory_bytes: memory::usable_bytes(),
+    };
+    let admission = Admission::new(&config.transport, host);
     let mut member_runtime = MemberRuntime::default();
     let tasks = Supervisor::default();
 
@@ -297,7 +303,7 @@ fn accept_clients(
         let bound = port.bound;
         let listener = port.listen()?;
         addresses.push(("monitor", Some(listener.address())));
-        let monitor = dubbo::rpc_server(&listener, config).map_err(|source| bound.error(source))?;
+        let monitor = dubbo::rpc_server(&listener, &config.transport).map_err(|source| bound.error(source))?;
         let access = adapters.access.clone();
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());

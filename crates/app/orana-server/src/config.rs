@@ -5,7 +5,7 @@
 
 mod error;
 mod key;
-mod memory;
+pub(crate) mod memory;
 mod network;
 mod print;
 mod source;
@@ -22,15 +22,18 @@ use orana_core::Secret;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
 
-pub use self::error::ServerConfigError;
 use self::key::SettingField;
+use crate::admission::{TransportSettings, is_loopback};
+use crate::http::DEFAULT_NACOS_CONTEXT_PATH;
+use crate::protocol::dubbo::DubboSettings;
+use crate::protocol::zookeeper::{FourLetterWords, ZooKeeperSettings};
+use crate::units::format_duration;
+
+pub use self::error::ServerConfigError;
 pub use self::key::{KEYS, SettingKey};
 pub use self::network::GrpcAddress;
 pub use self::source::{ConfigFile, ConfigSources, SettingOrigin};
-pub use self::value::{FOUR_LETTER_WORDS, FourLetterWords, LogFormat, SessionBound, TlsMode};
-pub(crate) use self::value::{format_duration, parse_duration};
-
-pub(crate) const DEFAULT_NACOS_CONTEXT_PATH: &str = "/nacos";
+pub use self::value::{LogFormat, SessionBound, TlsMode};
 
 /// The settings of one server. The `doc` text of each entry of [`KEYS`] is the reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,8 +63,6 @@ pub struct ServerConfig {
     pub optional_ports: Vec<&'static str>,
     /// Host names under which browsers may reach an HTTP address, in lowercase.
     pub host_names: Vec<String>,
-    /// The proxies whose word about the address and the scheme of a client counts.
-    pub trusted_proxies: Vec<ipnet::IpNet>,
     /// The path below which console and API are mounted, such as `/orana`; empty for none.
     pub http_prefix: String,
     /// Address for the other members of a cluster; `None` for a cluster of one.
@@ -155,27 +156,10 @@ pub struct ServerConfig {
     pub namespace_quotas: orana_member::NamespaceQuotas,
     /// Memory for the watches and subscriptions of all clients; zero for a quarter of the memory.
     pub max_subscription_bytes: usize,
-    /// Maximum length of a request frame, without the length prefix.
-    pub max_request_bytes: usize,
-    /// Maximum number of connections over all client ports; 0 derives it from the memory.
-    pub max_connections: usize,
-    /// Maximum number of connections from one address; 0 chooses it by the present use.
-    pub max_connections_per_address: usize,
-    /// Maximum bytes of requests that are incomplete or wait for their turn, over all ports.
-    pub max_received_bytes: usize,
+    /// The limits of all client ports.
+    pub transport: TransportSettings,
     /// Maximum bytes of accepted but unanswered requests, over all connections.
     pub max_outstanding_bytes: usize,
-    /// Maximum number of accepted but unanswered requests of one connection.
-    pub max_requests_per_connection: usize,
-    /// Maximum bytes queued for one connection.
-    pub max_out_queue_bytes: usize,
-    /// Maximum bytes queued for all connections together.
-    pub max_unread_bytes: usize,
-    /// Time in which a new connection must send its first request.
-    pub handshake_timeout: Duration,
-    /// Time after which a silent connection of a `dubbo://` application is closed; also the period of its
-    /// lease.
-    pub dubbo_session_timeout: Duration,
     /// How long registrations of a `dubbo://` application remain after its connection has closed.
     pub dubbo_grace: Duration,
     /// Maximum number of URLs that one `dubbo://` connection may register.
@@ -227,13 +211,28 @@ impl ServerConfig {
         memory::or_quarter(self.max_subscription_bytes)
     }
 
-    /// `max-connections`, or by default as many as fit into half of the memory.
-    pub(crate) fn connection_limit(&self) -> usize {
-        /// A gRPC connection with its subscriptions, which is the most expensive kind.
-        const CONNECTION_BYTES: usize = 48 << 10;
-        match self.max_connections {
-            0 => memory::usable_bytes() / 2 / CONNECTION_BYTES,
-            given => given,
+    pub(crate) fn zookeeper_settings(&self) -> ZooKeeperSettings {
+        ZooKeeperSettings {
+            transport: self.transport.clone(),
+            data: self.data.clone(),
+            write_timeout: self.write_timeout,
+            tick_time: self.tick_time,
+            min_session_timeout: self.min_session_timeout(),
+            max_session_timeout: self.max_session_timeout(),
+            dubbo_directories: self.dubbo_directories,
+            four_letter_words: self.four_letter_words.clone(),
+            remote_four_letter_words: self.remote_four_letter_words.clone(),
+            reconfig: self.reconfig,
+            super_digest: self.super_digest.clone(),
+        }
+    }
+
+    pub(crate) fn dubbo_settings(&self) -> DubboSettings {
+        DubboSettings {
+            transport: self.transport.clone(),
+            grace: self.dubbo_grace,
+            max_registrations: self.dubbo_max_registrations,
+            max_callbacks: self.dubbo_max_callbacks,
         }
     }
 
@@ -348,23 +347,6 @@ impl ServerConfig {
         }
     }
 
-    /// The origin of a client that has no connection at a port, as in a test. `ClientRoute` has that of the others.
-    pub(crate) fn origin(
-        &self,
-        protocol: ProtocolKind,
-        client: SocketAddr,
-        is_encrypted: bool,
-    ) -> orana_access::ClientOrigin {
-        let is_loopback_port = self.port_of(protocol).0.is_none_or(is_loopback);
-        orana_access::ClientOrigin {
-            protocol,
-            address: client.ip(),
-            is_loopback_port,
-            is_encrypted,
-            is_proxied: false,
-        }
-    }
-
     /// Whether a protocol adapter takes passwords and tokens only over TLS, also from its own host.
     pub fn needs_tls_for_logins(&self, protocol: &str) -> bool {
         let mut ports = self.client_ports();
@@ -412,10 +394,6 @@ impl ServerConfig {
     }
 }
 
-pub(crate) fn is_loopback(address: SocketAddr) -> bool {
-    address.ip().to_canonical().is_loopback()
-}
-
 impl Default for ServerConfig {
     fn default() -> ServerConfig {
         let mass_expiry = orana_member::MassExpiryConfig::default();
@@ -432,7 +410,6 @@ impl Default for ServerConfig {
             eureka: Some(SocketAddr::from((Ipv4Addr::LOCALHOST, 8761))),
             optional_ports: vec!["nacos", "eureka"],
             host_names: Vec::new(),
-            trusted_proxies: Vec::new(),
             http_prefix: String::new(),
             peer: None,
             peers: Vec::new(),
@@ -481,22 +458,8 @@ impl Default for ServerConfig {
             max_state_bytes: 0,
             namespace_quotas: orana_member::NamespaceQuotas::default(),
             max_subscription_bytes: 0,
-            // ZooKeeper's default (`jute.maxbuffer`), to which clients are tuned.
-            max_request_bytes: 1_048_575,
-            max_connections: 0,
-            max_connections_per_address: 0,
-            max_received_bytes: 64 << 20,
+            transport: TransportSettings::default(),
             max_outstanding_bytes: 64 << 20,
-            // ZooKeeper's default (`globalOutstandingLimit`), but applied to each connection.
-            max_requests_per_connection: 1_000,
-            max_out_queue_bytes: 64 << 20,
-            // Enough for eight connections with a full output queue, or for 25 KiB on each of
-            // `max-connections`.
-            max_unread_bytes: 512 << 20,
-            handshake_timeout: Duration::from_secs(10),
-            // An application of Dubbo 2.7 reconnects within this time after a server restart: it checks the
-            // connection every 3 s and registers again 5 to 10 s later.
-            dubbo_session_timeout: Duration::from_secs(40),
             dubbo_grace: Duration::ZERO,
             dubbo_max_registrations: 10_000,
             // Dubbo's client-side default (`callbacks`).
@@ -553,7 +516,7 @@ impl LoadedConfig {
     fn check(&self) -> Result<(), ServerConfigError> {
         let config = &self.config;
         let (min, max) = (config.min_session_timeout(), config.max_session_timeout());
-        let (request, outstanding) = (config.max_request_bytes, config.max_outstanding_bytes);
+        let (request, outstanding) = (config.transport.max_request_bytes, config.max_outstanding_bytes);
         let encrypted_port = config.client_ports().find(|(.., tls)| *tls != TlsMode::Off);
         let problem = if config.dev
             && let Some(key) = config.setting_that_excludes_dev()
@@ -614,7 +577,7 @@ impl LoadedConfig {
         } else if let Err(problem) = config.sso.oidc.validate().and(config.sso.ldap.validate()) {
             problem.to_owned()
         } else if min > max {
-            let (min, max) = (value::format_duration(min), value::format_duration(max));
+            let (min, max) = (format_duration(min), format_duration(max));
             format!("`min-session-timeout` ({min}) must not exceed `max-session-timeout` ({max})")
         } else if config.min_remaining_percent > 100 {
             format!(

@@ -34,7 +34,7 @@ use crate::traffic::HttpTraffic;
 pub(crate) use access::is_read;
 pub(crate) use bookmarks::ConsoleAddress;
 pub(crate) use error::{ApiError, PROBLEM_TYPE};
-pub(crate) use nacos_context_path::NacosContextPath;
+pub(crate) use nacos_context_path::{DEFAULT_NACOS_CONTEXT_PATH, NacosContextPath};
 pub(crate) use nacos_credentials::{MAX_FORM_WITH_CREDENTIALS_BYTES, NacosCredentials};
 pub(crate) use orana_operations::shorten;
 pub(crate) use path_prefix::PathPrefix;

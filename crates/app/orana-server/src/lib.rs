@@ -17,6 +17,7 @@ pub mod protocol;
 mod scheduled_backup;
 mod scheduler;
 mod traffic;
+mod units;
 pub mod zookeeper_data;
 
 pub use app::{ReadyReport, ServerError, has_accounts, run};

@@ -47,6 +47,17 @@ impl AnonymousPolicy {
 }
 
 impl AccessPolicy {
+    /// The default of a server: clients of a loopback port need no account.
+    pub fn open_on_loopback() -> AccessPolicy {
+        AccessPolicy {
+            anonymous: AnonymousPolicy {
+                on_loopback: ProtocolKind::ALL.into(),
+                ..AnonymousPolicy::default()
+            },
+            ..AccessPolicy::default()
+        }
+    }
+
     /// Whether the client runs on the server host.
     pub fn is_local(&self, origin: ClientOrigin) -> bool {
         origin.is_loopback_port && !self.has_only_remote_clients

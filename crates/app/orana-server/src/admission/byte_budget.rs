@@ -10,8 +10,8 @@ use std::time::Instant;
 use bytes::Bytes;
 use orana_member::panic_policy::Mutex;
 
+use super::settings::TransportSettings;
 use super::{AdmittedClient, PortKind};
-use crate::config::ServerConfig;
 
 /// The limits of connections and requests cover a buffer of this size. So ordinary requests take no lock.
 pub(crate) const UNCOUNTED_BYTES: usize = 8 << 10;
@@ -70,14 +70,14 @@ struct ClaimedBytes {
 }
 
 impl ByteBudget {
-    pub(super) fn of_requests(config: &ServerConfig) -> ByteBudget {
+    pub(super) fn of_requests(config: &TransportSettings) -> ByteBudget {
         let limit = config
             .max_received_bytes
             .max(config.max_request_bytes.saturating_mul(2));
         ByteBudget::new("max-received-bytes", limit)
     }
 
-    pub(super) fn of_responses(config: &ServerConfig) -> ByteBudget {
+    pub(super) fn of_responses(config: &TransportSettings) -> ByteBudget {
         ByteBudget::new("max-unread-bytes", config.max_unread_bytes)
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::config::ServerConfig;
+use super::settings::{HostCapacity, TransportSettings};
 
 /// Files that clients cannot take: those of the store, of the other members, and of health checks. A process with
 /// fewer than twice as many keeps half of its files.
@@ -55,10 +55,12 @@ pub(super) struct ConnectionUse {
 }
 
 impl AdmissionLimits {
-    pub(super) fn new(config: &ServerConfig, open_files: Option<u64>) -> AdmissionLimits {
-        let files = open_files.map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX));
+    pub(super) fn new(config: &TransportSettings, host: HostCapacity) -> AdmissionLimits {
+        let files = host
+            .open_files
+            .map_or(usize::MAX, |files| usize::try_from(files).unwrap_or(usize::MAX));
         let reserve = RESERVED_FILES.min(files / 2);
-        let wanted = config.connection_limit();
+        let wanted = config.connection_limit(host);
         let connections = wanted.min(files - reserve);
         let per_address = config.max_connections_per_address;
         let of_one_address = if per_address == 0 {
@@ -122,12 +124,13 @@ fn share(places: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use super::super::settings::{HostCapacity, TransportSettings};
     use super::*;
 
-    fn config() -> ServerConfig {
-        ServerConfig {
+    fn config() -> TransportSettings {
+        TransportSettings {
             max_connections: 20_000,
-            ..ServerConfig::default()
+            ..TransportSettings::default()
         }
     }
 
@@ -140,14 +143,20 @@ mod tests {
             (Some(1024), 512),
             (Some(256), 128),
         ] {
-            let limits = AdmissionLimits::new(&config(), files);
+            let limits = AdmissionLimits::new(
+                &config(),
+                HostCapacity {
+                    open_files: files,
+                    ..HostCapacity::UNLIMITED
+                },
+            );
             assert_eq!(limits.connections, connections, "{files:?}");
         }
     }
 
     #[test]
     fn an_address_gets_three_quarters_of_what_the_others_leave() {
-        let limits = AdmissionLimits::new(&config(), None);
+        let limits = AdmissionLimits::new(&config(), HostCapacity::UNLIMITED);
         for (total, of_address, settled_elsewhere, expected) in [
             (14_999, Some(14_999), 0, Ok(())),
             (15_000, Some(15_000), 0, Err(LimitReached::AddressConnections(15_000))),

@@ -18,8 +18,8 @@ use tokio::time::{sleep, timeout};
 
 use super::first_bytes::{DetectedProtocol, SIGNATURE_BYTES};
 use super::ledger::ConnectionSlot;
+use super::route::is_loopback;
 use super::{Admission, AdmittedClient, ClientRoute, PortKind};
-use crate::config::is_loopback;
 use crate::scheduler::RequestPriority;
 
 /// Delay after a failed `accept`, for example when no file descriptors are left.

@@ -8,10 +8,10 @@ use super::*;
 
 const MIB: usize = 1 << 20;
 
-fn admission(adjust: impl FnOnce(&mut ServerConfig)) -> Arc<Admission> {
-    let mut config = ServerConfig::default();
+fn admission(adjust: impl FnOnce(&mut TransportSettings)) -> Arc<Admission> {
+    let mut config = TransportSettings::default();
     adjust(&mut config);
-    Admission::new(&config, None)
+    Admission::new(&config, HostCapacity::UNLIMITED)
 }
 
 fn route(host: u8) -> ClientRoute {

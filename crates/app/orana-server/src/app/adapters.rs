@@ -11,19 +11,19 @@ use orana_catalog::Catalog;
 use orana_core::Timestamp;
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig};
-use orana_operations::{ProtocolReport, ProtocolTraffic};
+use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_tls::TlsIdentity;
 
+use super::bridges::Bridges;
 use super::http_port::HttpPort;
 use super::{metrics, status};
-use crate::admission::{Admission, PortKind};
-use crate::config::{ServerConfig, TlsMode, is_loopback};
+use crate::admission::{Admission, PortKind, is_loopback};
+use crate::config::{ServerConfig, TlsMode};
 use crate::http::{ConsoleAddress, PathPrefix, SiteRoutes};
 use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
 use crate::protocol::dubbo::DubboAdapter;
 use crate::protocol::eureka::{self, EurekaAdapter};
-use crate::protocol::nacos::{self, NacosAdapter};
+use crate::protocol::nacos::{self, NacosAdapter, NacosFeatures};
 use crate::protocol::zookeeper::ZooKeeperAdapter;
 use crate::scheduled_backup::BackupScheduler;
 use crate::traffic::HttpTraffic;
@@ -68,16 +68,17 @@ impl Adapters {
         let scheduler = admission.scheduler.clone();
         scheduler.spawn_tasks(member.clone(), tasks);
 
-        let zookeeper = ZooKeeperAdapter::new(member.clone(), config.clone(), access.clone());
+        let zookeeper = ZooKeeperAdapter::new(member.clone(), Arc::new(config.zookeeper_settings()), access.clone());
         catalog.add_source(Arc::downgrade(&zookeeper) as _);
         // Critical, because revoked accounts would otherwise keep their sessions.
         tasks.spawn_critical(
             "zookeeper-account-checks",
             zookeeper.clone().disconnect_changed_accounts(),
         );
-        let dubbo = DubboAdapter::new(member.clone(), config.clone(), access.clone());
+        let dubbo = DubboAdapter::new(member.clone(), Arc::new(config.dubbo_settings()), access.clone());
         catalog.add_source(Arc::downgrade(&dubbo) as _);
-        let nacos = NacosAdapter::start(catalog.clone(), access.clone(), config.clone(), scheduler, tasks);
+        let offers_tls = config.http_tls != TlsMode::Off;
+        let nacos = NacosAdapter::start(catalog.clone(), access.clone(), offers_tls, scheduler, tasks);
         let eureka = EurekaAdapter::start(catalog.clone(), tasks);
         let streams = Arc::<OpenStreams>::default();
         catalog.add_source(Arc::downgrade(&streams) as _);
@@ -138,8 +139,9 @@ impl Adapters {
     /// The routes of the port of a protocol adapter. That of the HTTP API has the paths of Nacos and Eureka, too.
     pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
         let site = &port.site;
+        let features: Arc<dyn NacosFeatures> = Arc::new(Bridges(self.operations.clone()));
         let router = match port.protocol {
-            ProtocolKind::Nacos if !port.has_console => self.connected.nacos.routes(&self.operations),
+            ProtocolKind::Nacos if !port.has_console => self.connected.nacos.routes(&features),
             ProtocolKind::Eureka => self.eureka.routes(),
             _ => {
                 let for_status = self.connected.clone();
@@ -158,7 +160,7 @@ impl Adapters {
                     }),
                 });
                 of_api
-                    .merge(self.connected.nacos.routes(&self.operations))
+                    .merge(self.connected.nacos.routes(&features))
                     .merge(self.eureka.routes())
             }
         };

@@ -33,7 +33,7 @@ pub(super) fn tls_policy(
             identity: identity.clone(),
             accepts_plain_text: mode == TlsMode::Optional,
             authentication: config.client_certificates,
-            timeout: config.handshake_timeout,
+            timeout: config.transport.handshake_timeout,
         }))),
     }
 }

@@ -9,7 +9,8 @@ use orana_member::StartProgress;
 use orana_tls::TlsIdentity;
 use tokio::sync::watch;
 
-use crate::config::{ServerConfig, TlsMode, is_loopback};
+use crate::admission::is_loopback;
+use crate::config::{ServerConfig, TlsMode};
 use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 use crate::protocol::{api, eureka, nacos};
 
@@ -53,7 +54,7 @@ impl HttpPort {
                 .any(|protocol| anonymous.role(protocol.kind, false).is_some());
         let site = Arc::new(HttpSite {
             protocols,
-            guard: RequestGuard::new(is_open, config.host_names.clone(), identity),
+            guard: RequestGuard::new(is_open, config.host_names.clone(), identity, orana_console::is_page),
             prefix,
             grpc: OnceLock::new(),
             nacos_context_path: NacosContextPath::new(&config.nacos_context_path)

@@ -278,6 +278,7 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
+    use crate::admission::HostCapacity;
     use crate::config::ConfigSources;
 
     #[tokio::test]
@@ -290,7 +291,13 @@ mod tests {
             ..ConfigSources::default()
         };
         let config = ServerConfig::load(&sources).unwrap().config;
-        let admission = Admission::new(&config, None);
+        let admission = Admission::new(
+            &config.transport,
+            HostCapacity {
+                open_files: None,
+                memory_bytes: 1 << 30,
+            },
+        );
         let ports = BoundPorts::bind(&config, None, &admission).await.unwrap();
         let nacos = ports.reserved.nacos.unwrap();
         let address = nacos.bound.address;

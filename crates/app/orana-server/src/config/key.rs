@@ -13,7 +13,9 @@ use tracing::level_filters::LevelFilter;
 use super::ServerConfig;
 use super::network::{GrpcAddress, parse_context_path, parse_networks, parse_prefix};
 use super::value::*;
+use crate::protocol::zookeeper::FourLetterWords;
 use crate::scheduled_backup::parse_recipients;
+use crate::units::{format_duration, format_size, parse_duration, parse_size};
 
 /// One setting. Its default is that of the field in [`ServerConfig::default`].
 pub struct SettingKey {
@@ -295,7 +297,7 @@ pub const KEYS: &[SettingKey] = &[
     SettingKey {
         name: "trusted-proxies",
         doc: "Proxies that may name the address and the scheme of their clients, in headers or with the PROXY protocol",
-        field: SettingField::Networks(|c| &mut c.trusted_proxies),
+        field: SettingField::Networks(|c| &mut c.transport.trusted_proxies),
     },
     SettingKey {
         name: "http-prefix",
@@ -605,25 +607,25 @@ pub const KEYS: &[SettingKey] = &[
         name: "max-request-bytes",
         doc: "Maximum size of a request; the connection is closed if a request is larger",
         // The frame length is a signed 32-bit number.
-        field: SettingField::Size(|c| &mut c.max_request_bytes, 1024..=i32::MAX as usize),
+        field: SettingField::Size(|c| &mut c.transport.max_request_bytes, 1024..=i32::MAX as usize),
     },
     SettingKey {
         name: "max-connections",
         doc: "Maximum number of connections over all client ports; 0 means one for every 96 KiB of memory. The open \
               file limit can lower it",
-        field: SettingField::Count(|c| &mut c.max_connections, 0),
+        field: SettingField::Count(|c| &mut c.transport.max_connections, 0),
     },
     SettingKey {
         name: "max-connections-per-address",
         doc: "Maximum number of connections from one client address; 0 means three quarters of what the \
          other addresses leave",
-        field: SettingField::Count(|c| &mut c.max_connections_per_address, 0),
+        field: SettingField::Count(|c| &mut c.transport.max_connections_per_address, 0),
     },
     SettingKey {
         name: "max-received-bytes",
         doc: "Maximum bytes of incomplete and waiting requests over all ports; beyond it, the connection that has \
          held the most is closed",
-        field: SettingField::Size(|c| &mut c.max_received_bytes, 1 << 20..=usize::MAX),
+        field: SettingField::Size(|c| &mut c.transport.max_received_bytes, 1 << 20..=usize::MAX),
     },
     SettingKey {
         name: "max-outstanding-bytes",
@@ -633,30 +635,30 @@ pub const KEYS: &[SettingKey] = &[
     SettingKey {
         name: "max-requests-per-connection",
         doc: "Maximum number of outstanding requests per connection; reading pauses at this limit",
-        field: SettingField::Count(|c| &mut c.max_requests_per_connection, 1),
+        field: SettingField::Count(|c| &mut c.transport.max_requests_per_connection, 1),
     },
     SettingKey {
         name: "max-out-queue-bytes",
         doc: "Maximum bytes queued for a client that reads too slowly; the connection is closed if more are queued",
-        field: SettingField::Size(|c| &mut c.max_out_queue_bytes, 4096..=usize::MAX),
+        field: SettingField::Size(|c| &mut c.transport.max_out_queue_bytes, 4096..=usize::MAX),
     },
     SettingKey {
         name: "max-unread-bytes",
         doc: "Maximum bytes queued for all clients; if more are queued, the connection with the most is closed",
-        field: SettingField::Size(|c| &mut c.max_unread_bytes, 4096..=usize::MAX),
+        field: SettingField::Size(|c| &mut c.transport.max_unread_bytes, 4096..=usize::MAX),
     },
     SettingKey {
         name: "handshake-timeout",
         doc: "Time in which a new connection must complete its TLS handshake, if any, and its first request; \
          it has six times as long for a login",
-        field: SettingField::Duration(|c| &mut c.handshake_timeout, POSITIVE),
+        field: SettingField::Duration(|c| &mut c.transport.handshake_timeout, POSITIVE),
     },
     SettingKey {
         name: "dubbo-session-timeout",
         doc: "Time after which an unresponsive dubbo:// application is disconnected; also how long its registrations \
          are kept after a server restart or the loss of its member",
         field: SettingField::Duration(
-            |c| &mut c.dubbo_session_timeout,
+            |c| &mut c.transport.dubbo_session_timeout,
             MIN_DUBBO_SESSION_TIMEOUT..=MAX_DUBBO_SESSION_TIMEOUT,
         ),
     },

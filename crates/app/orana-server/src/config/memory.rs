@@ -15,7 +15,7 @@ pub(super) fn or_quarter(bytes: usize) -> usize {
 }
 
 /// The memory that this process may use.
-pub(super) fn usable_bytes() -> usize {
+pub(crate) fn usable_bytes() -> usize {
     lowest_limit(|path| fs::read_to_string(path).ok()).unwrap_or(ASSUMED_BYTES)
 }
 

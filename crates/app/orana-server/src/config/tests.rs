@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::*;
+use crate::admission::is_loopback;
+use crate::protocol::zookeeper::FOUR_LETTER_WORDS;
 
 fn file(text: &str) -> ConfigSources {
     ConfigSources {
@@ -41,7 +43,7 @@ fn the_defaults_are_valid_and_match_the_documentation() {
     assert_eq!(config.http, Some("127.0.0.1:7710".parse().expect("an address")));
     assert_eq!(config.min_session_timeout(), Duration::from_secs(4));
     assert_eq!(config.max_session_timeout(), Duration::from_secs(40));
-    assert_eq!(config.max_request_bytes, 1_048_575);
+    assert_eq!(config.transport.max_request_bytes, 1_048_575);
     assert_eq!(config.max_push_delay, Duration::from_secs(1));
     assert_eq!(config.super_digest, None);
 }
@@ -89,7 +91,7 @@ fn each_layer_overrides_the_previous_ones_and_is_recorded_as_origin() {
     let loaded = ServerConfig::load(&sources).expect("valid");
     assert_eq!(loaded.config.tick_time, Duration::from_secs(1));
     assert_eq!(loaded.config.data, PathBuf::from("from-variable"));
-    assert_eq!(loaded.config.max_connections, 12);
+    assert_eq!(loaded.config.transport.max_connections, 12);
     let origin = |key| loaded.origin(key).expect("a known key").to_string();
     assert_eq!(origin("tick-time"), "orana.toml:1");
     assert_eq!(origin("data"), "ORANA_DATA");
@@ -228,7 +230,7 @@ fn numbers_booleans_and_arrays_in_the_file_need_no_quotes() {
         "max-connections = 1_000\nreconfig = true\nfour-letter-words = [\"ruok\", \"srst\"]\ndisk-reserve = 0\n",
     ));
     let config = loaded.expect("valid").config;
-    assert_eq!(config.max_connections, 1_000);
+    assert_eq!(config.transport.max_connections, 1_000);
     assert!(config.reconfig);
     assert_eq!(
         config.four_letter_words.into_iter().collect::<Vec<_>>(),

@@ -2,10 +2,8 @@
 //!
 //! A `parse_…` function that rejects the text returns a description of the accepted values.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use orana_access::ProtocolKind;
@@ -13,6 +11,9 @@ use orana_core::{NamespaceId, Secret};
 use orana_member::NamespaceQuotas;
 use orana_tls::ClientAuthentication;
 use tracing::level_filters::LevelFilter;
+
+use crate::protocol::zookeeper::{FOUR_LETTER_WORDS, FourLetterWords};
+use crate::units::{DURATION_UNITS, format_duration, format_size, parse_size, parse_with_unit};
 
 /// Format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,15 +44,6 @@ pub enum SessionBound {
     Time(Duration),
 }
 
-/// A set of four-letter words.
-pub type FourLetterWords = BTreeSet<&'static str>;
-
-/// All four-letter words.
-pub const FOUR_LETTER_WORDS: [&str; 15] = [
-    "conf", "cons", "crst", "dirs", "dump", "envi", "isro", "mntr", "ruok", "srst", "srvr", "stat", "wchc", "wchp",
-    "wchs",
-];
-
 /// The four-letter words that change something: they reset statistics.
 const RESET_WORDS: [&str; 2] = ["crst", "srst"];
 
@@ -76,25 +68,6 @@ pub(super) const TLS_MODES: &[(&str, TlsMode)] = &[
 pub(super) const CLIENT_AUTHENTICATIONS: &[(&str, ClientAuthentication)] = &[
     ("off", ClientAuthentication::Off),
     ("required", ClientAuthentication::Required),
-];
-
-const DURATION_UNITS: &[(&str, u64)] = &[
-    ("ms", 1),
-    ("s", 1_000),
-    ("m", 60_000),
-    ("h", 3_600_000),
-    ("d", 86_400_000),
-];
-
-const SIZE_UNITS: &[(&str, u64)] = &[
-    ("GiB", 1 << 30),
-    ("MiB", 1 << 20),
-    ("KiB", 1 << 10),
-    ("B", 1),
-    ("GB", 1_000_000_000),
-    ("MB", 1_000_000),
-    ("KB", 1_000),
-    ("kB", 1_000),
 ];
 
 impl SessionBound {
@@ -127,30 +100,6 @@ pub(super) fn parse_address(text: &str) -> Result<Option<SocketAddr>, String> {
     address.map(Some).ok_or_else(expected)
 }
 
-/// Parses a duration within `limits`.
-pub(crate) fn parse_duration(text: &str, limits: &RangeInclusive<Duration>) -> Result<Duration, String> {
-    let millis = match text {
-        "0" | "off" => Some(0),
-        _ => parse_with_unit(text, DURATION_UNITS),
-    };
-    match millis.map(Duration::from_millis) {
-        None => Err("a whole number with a unit, such as `500ms`, `2s`, `5m` or `1h`".to_owned()),
-        Some(Duration::ZERO) if !limits.contains(&Duration::ZERO) => {
-            Err("a duration greater than 0, such as `2s`".to_owned())
-        }
-        Some(duration) => check_limits(duration, limits, format_duration),
-    }
-}
-
-pub(crate) fn format_duration(duration: Duration) -> String {
-    match duration.as_millis() {
-        0 => "0".to_owned(),
-        millis if millis > 3_600_000 && millis.is_multiple_of(3_600_000) => format!("{}h", millis / 3_600_000),
-        millis if millis.is_multiple_of(1_000) => format!("{}s", millis / 1_000),
-        millis => format!("{millis}ms"),
-    }
-}
-
 pub(super) fn parse_session_bound(text: &str) -> Result<SessionBound, String> {
     let bound = match text.strip_suffix("ticks").or_else(|| text.strip_suffix("tick")) {
         Some(count) => count.trim_end().parse().ok().map(SessionBound::Ticks),
@@ -159,17 +108,6 @@ pub(super) fn parse_session_bound(text: &str) -> Result<SessionBound, String> {
     bound
         .filter(|bound| *bound != SessionBound::Ticks(0) && *bound != SessionBound::Time(Duration::ZERO))
         .ok_or_else(|| "a duration greater than 0 (`4s`) or a number of ticks (`2 ticks`)".to_owned())
-}
-
-/// Parses a size within `limits`.
-pub(super) fn parse_size(text: &str, limits: &RangeInclusive<usize>) -> Result<usize, String> {
-    let with_unit = || parse_with_unit(text, SIZE_UNITS).and_then(|bytes| usize::try_from(bytes).ok());
-    match text.parse().ok().or_else(with_unit) {
-        Some(bytes) => check_limits(bytes, limits, |bytes| format!("{bytes} bytes")),
-        None => {
-            Err("a number of bytes with or without a unit, such as `1048575`, `512KiB`, `64MiB` or `1GiB`".to_owned())
-        }
-    }
 }
 
 pub(super) fn parse_quotas(text: &str) -> Result<NamespaceQuotas, String> {
@@ -195,17 +133,6 @@ pub(super) fn format_quotas(quotas: &NamespaceQuotas) -> String {
     let all = named.chain(quotas.default.map(|bytes| ("*", bytes)));
     let texts = all.map(|(name, bytes)| format!("{name}={}", format_size(bytes as usize)));
     texts.collect::<Vec<_>>().join(",")
-}
-
-/// Formats a size with the largest unit that leaves a whole number.
-pub(super) fn format_size(bytes: usize) -> String {
-    match bytes.trailing_zeros() {
-        _ if bytes == 0 => "0".to_owned(),
-        30.. => format!("{}GiB", bytes >> 30),
-        20.. => format!("{}MiB", bytes >> 20),
-        10.. => format!("{}KiB", bytes >> 10),
-        _ => bytes.to_string(),
-    }
 }
 
 /// Parses a number of at least `least`.
@@ -291,28 +218,6 @@ pub(super) fn parse_super_digest(text: &str) -> Result<Option<Secret>, String> {
         Some((user, hash)) if !user.is_empty() && !hash.is_empty() && !hash.contains(':') => Ok(Some(text.into())),
         _ => Err("`user:base64(sha1(user:password))`".to_owned()),
     }
-}
-
-/// Parses a whole number with one of `units` and multiplies it out. Returns `None` on overflow, too.
-fn parse_with_unit(text: &str, units: &[(&str, u64)]) -> Option<u64> {
-    let digits = text.find(|c: char| !c.is_ascii_digit())?;
-    let (number, unit) = text.split_at_checked(digits)?;
-    let (_, factor) = units.iter().find(|(name, _)| *name == unit.trim_start())?;
-    number.parse::<u64>().ok()?.checked_mul(*factor)
-}
-
-fn check_limits<T: PartialOrd + Copy>(
-    value: T,
-    limits: &RangeInclusive<T>,
-    format: impl Fn(T) -> String,
-) -> Result<T, String> {
-    if value < *limits.start() {
-        return Err(format!("at least {}", format(*limits.start())));
-    }
-    if value > *limits.end() {
-        return Err(format!("at most {}", format(*limits.end())));
-    }
-    Ok(value)
 }
 
 /// Parses a list of the protocol adapters that have passwords.

@@ -7,8 +7,8 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
-use orana_api::Problem;
 use orana_api::instances::InstanceRequestError;
+use orana_api::{Problem, ProblemCode};
 use orana_catalog::CatalogError;
 use orana_member::MemberError;
 use orana_operations::{OperationError, shorten};
@@ -51,6 +51,14 @@ impl ApiError {
     pub(crate) fn at(mut self, path: &str) -> ApiError {
         self.0.instance = Some(shorten(&path));
         self
+    }
+
+    pub(crate) fn code(&self) -> ProblemCode {
+        self.0.code
+    }
+
+    pub(crate) fn into_problem(self) -> Box<Problem> {
+        self.0
     }
 
     pub(crate) fn status(&self) -> StatusCode {

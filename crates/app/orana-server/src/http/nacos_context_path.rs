@@ -4,7 +4,8 @@
 use axum::extract::Request;
 use axum::http::Uri;
 
-use crate::config::DEFAULT_NACOS_CONTEXT_PATH;
+/// The context path of a Nacos server with default settings.
+pub(crate) const DEFAULT_NACOS_CONTEXT_PATH: &str = "/nacos";
 
 /// The paths of the Nacos API below its context path. At the root, it shares the port with the console, Eureka and our
 /// own `/v1`, so only these are rewritten.

@@ -32,15 +32,23 @@ pub(crate) struct RequestGuard {
     host_names: Arc<[String]>,
     /// The names in its certificate are accepted, too.
     identity: Option<Arc<TlsIdentity>>,
+    /// Whether a path is a page of the console.
+    is_page: fn(&str) -> bool,
 }
 
 impl RequestGuard {
     /// `host_names` is the setting of that name.
-    pub(crate) fn new(is_open: bool, host_names: Vec<String>, identity: Option<Arc<TlsIdentity>>) -> RequestGuard {
+    pub(crate) fn new(
+        is_open: bool,
+        host_names: Vec<String>,
+        identity: Option<Arc<TlsIdentity>>,
+        is_page: fn(&str) -> bool,
+    ) -> RequestGuard {
         RequestGuard {
             is_open,
             host_names: host_names.into(),
             identity,
+            is_page,
         }
     }
 
@@ -60,7 +68,7 @@ impl RequestGuard {
         self.check(headers).or_else(|rejection| {
             let is_link = request.method() == "GET" && !headers.contains_key(header::ORIGIN) && is_navigation(headers);
             let path = request.uri().path();
-            let is_page = orana_console::is_page(path) || is_nacos_console(path);
+            let is_page = (self.is_page)(path) || is_nacos_console(path);
             if is_link && rejection.0 == StatusCode::FORBIDDEN && is_page {
                 Ok(())
             } else {
@@ -195,7 +203,9 @@ mod tests {
 
     fn status(is_open: bool, names: &[&str], headers: &[(&'static str, &str)]) -> u16 {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
-        let guard = RequestGuard::new(is_open, names, None);
+        let guard = RequestGuard::new(is_open, names, None, |path| {
+            path == "/" || path.starts_with("/services")
+        });
         let headers = headers
             .iter()
             .map(|(name, value)| (HeaderName::from_static(name), value.parse().expect("a value")));
@@ -297,7 +307,9 @@ mod tests {
         let client = own.local_addr().expect("an address");
         let server = own.peer_addr().expect("an address");
         let status = |client: SocketAddr, server: SocketAddr, host: &str| {
-            let guard = RequestGuard::new(OPEN, Vec::new(), None);
+            let guard = RequestGuard::new(OPEN, Vec::new(), None, |path| {
+                path == "/" || path.starts_with("/services")
+            });
             let headers = [(header::HOST, host.parse().expect("a value"))];
             let checked = guard.check_change(
                 HttpConnection {

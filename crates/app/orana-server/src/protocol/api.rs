@@ -43,7 +43,7 @@ use utoipa_axum::routes;
 
 use crate::http::{ApiError, HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
 use crate::scheduler::RequestPriority;
-use routing::{ApiRouter, RouteAccess, RouteContext, route};
+use routing::{ApiRouter, RequestCheck, RouteAccess, Routes, route};
 
 pub(crate) use imports::CopyTranslators;
 pub(crate) use instance_server::InstanceApi;
@@ -80,8 +80,6 @@ pub(crate) struct ApiParts {
     /// Renders the metrics in the format of OpenMetrics. It blocks.
     pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
 }
-
-impl RouteContext for StatusReader {}
 
 /// A path that this function does not know needs a viewer, so a new page is closed by default.
 fn path_access(_: &Method, path: &str) -> PathAccess {
@@ -147,27 +145,30 @@ fn respond_when_down(path: &str, reason: &str) -> Response {
 /// The routes of a running server.
 pub(crate) fn routes(parts: ApiParts) -> Router {
     let member = parts.instances.catalog.member().clone();
-    let administrators = RouteAccess::AdminOrServerUser(parts.guard.clone());
+    let administrators = RouteAccess::AdminOrServerUser;
     let backups = backup::BackupSource::new(member.clone());
-    let exports = parts.instances.limits.exports.clone();
-    let mut api = ApiRouter::new(exports)
+    let own = Routes::default()
         .add(&parts.status, route(Viewer, status))
-        .add_handlers(&backups, administrators.clone(), routes!(backup::get_backup));
-    api = cluster::add_routes(api, &member, &administrators);
-    api = api.add(&member, route(administrators.clone(), imported_stats::import_stats));
-    api = operator::add_routes(api, &parts.operations);
-    api = sites::add_routes(api, &parts.operations, &parts.guard);
-    api = api.add_handlers(
+        .add_handlers(&backups, administrators, routes!(backup::get_backup))
+        .add(&member, route(administrators, imported_stats::import_stats));
+    let own = add_application_routes(cluster::add_routes(own, &member), &parts.instances);
+    let mut features = operator::add_routes(Routes::default(), &parts.operations);
+    features = sites::add_routes(features, &parts.operations);
+    features = features.add_handlers(
         &parts.instances,
         RouteAccess::RoleButNoGuest(Viewer),
         routes!(operator::audit_stream::follow_audit),
     );
-    api = api.add_handlers(
+    features = features.add_handlers(
         &parts.operations,
         Viewer,
         routes!(operator::service_metrics::service_metrics),
     );
-    let api = add_application_routes(api, &parts.instances).finish();
+    let check: Arc<dyn RequestCheck> = Arc::new(operator::CheckedOperations(parts.operations.clone()));
+    let api = ApiRouter::new(parts.instances.limits.exports.clone(), parts.guard)
+        .mount(own, None)
+        .mount(features, Some(&check))
+        .finish();
 
     let metrics = move || metrics(parts.metrics);
     Router::new()
@@ -180,7 +181,7 @@ pub(crate) fn routes(parts: ApiParts) -> Router {
         .fallback_service(console::pages(api, parts.operations, parts.prefix))
 }
 
-fn add_application_routes(router: ApiRouter, on: &Arc<InstanceApi>) -> ApiRouter {
+fn add_application_routes(router: Routes, on: &Arc<InstanceApi>) -> Routes {
     let importers = || RouteAccess::RoleEverywhere(Operator);
     router
         .add_handlers(on, Client, routes!(instances::register))
@@ -244,8 +245,7 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::admission::{Admission, ClientListener, PortKind};
-    use crate::config::ServerConfig;
+    use crate::admission::{Admission, ClientListener, HostCapacity, PortKind, TransportSettings};
     use crate::http::{HttpSite, serve};
 
     #[tokio::test]
@@ -256,7 +256,7 @@ mod tests {
         let (stop, stopping) = watch::channel(false);
         let site = Arc::new(HttpSite {
             protocols: vec![&PROTOCOL],
-            guard: RequestGuard::new(true, Vec::new(), None),
+            guard: RequestGuard::new(true, Vec::new(), None, orana_console::is_page),
             prefix: PathPrefix::default(),
             nacos_context_path: None,
             grpc: OnceLock::new(),
@@ -264,7 +264,13 @@ mod tests {
             starting,
             stopping,
         });
-        let admission = Admission::new(&ServerConfig::default(), None);
+        let admission = Admission::new(
+            &TransportSettings::default(),
+            HostCapacity {
+                open_files: None,
+                memory_bytes: 1 << 30,
+            },
+        );
         let listener = ClientListener::new(admission, PortKind::Http, listener, None).expect("an address");
         let serving = tokio::spawn(serve(listener, site, Duration::from_millis(50)));
         let get = async |path: &str, host: &str| {

@@ -26,6 +26,7 @@ mod publisher;
 mod query;
 mod registrar;
 mod service;
+mod settings;
 mod stats;
 mod subscription;
 #[cfg(test)]
@@ -33,3 +34,4 @@ mod tests;
 
 pub use adapter::DubboAdapter;
 pub(crate) use listener::{DubboListener, rpc_server};
+pub(crate) use settings::DubboSettings;

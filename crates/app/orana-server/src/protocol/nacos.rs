@@ -6,6 +6,7 @@
 //! ```
 
 mod config;
+mod features;
 pub(crate) mod grpc;
 mod http;
 mod naming;
@@ -21,18 +22,17 @@ use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_member::supervisor::Supervisor;
 use orana_member::wall_time;
-use orana_operations::Operations;
 use serde_json::json;
 use tokio::sync::{Semaphore, watch};
-
-pub(crate) use naming::{heartbeat_interval, imported_registration};
 
 use self::grpc::NacosGrpcAdapter;
 use self::http::UdpPushes;
 use self::naming::NamingService;
-use crate::config::ServerConfig;
 use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read, shorten};
 use crate::scheduler::{RequestPriority, Scheduler};
+
+pub(crate) use features::NacosFeatures;
+pub(crate) use naming::{heartbeat_interval, imported_registration};
 
 /// Limits the memory that large config requests hold. Further requests wait.
 const MAX_CONCURRENT_LARGE_FORMS: usize = 16;
@@ -75,16 +75,16 @@ pub(crate) struct NacosAdapter {
 }
 
 impl NacosAdapter {
-    /// Creates the protocol adapter and spawns its background task.
+    /// Creates the protocol adapter and spawns its background task. `offers_tls` says whether clients can log in over HTTPS.
     pub(crate) fn start(
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
-        config: Arc<ServerConfig>,
+        offers_tls: bool,
         scheduler: Arc<Scheduler>,
         tasks: &Supervisor,
     ) -> Arc<NacosAdapter> {
         let naming = NamingService::new(catalog.clone());
-        let grpc = NacosGrpcAdapter::new(catalog.clone(), config, access.clone(), naming.clone(), scheduler);
+        let grpc = NacosGrpcAdapter::new(catalog.clone(), offers_tls, access.clone(), naming.clone(), scheduler);
         let (udp_pushes, push_task) = UdpPushes::new(naming.clone(), catalog.member().clone(), grpc.traffic.clone());
         let adapter = Arc::new(NacosAdapter {
             grpc,
@@ -100,10 +100,10 @@ impl NacosAdapter {
         adapter
     }
 
-    /// `operations` makes imports and clones, so that they have the plan and the undo of those of the console.
-    pub(crate) fn routes(self: &Arc<Self>, operations: &Arc<Operations>) -> Router {
-        http::routes(operations)
-            .merge(config::routes(operations))
+    /// The routes below `/nacos`.
+    pub(crate) fn routes(self: &Arc<Self>, features: &Arc<dyn NacosFeatures>) -> Router {
+        http::routes(features)
+            .merge(config::routes(features))
             .method_not_allowed_fallback(unsupported::reject_path)
             .route(unsupported::AI_CAPABILITIES_PATH, any(StatusCode::NOT_FOUND))
             .route("/nacos/{*path}", any(unsupported::reject_path))
@@ -181,24 +181,31 @@ fn access(method: &Method, path: &str) -> PathAccess {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::time::Duration;
 
-    use orana_access::Caller;
+    use orana_access::{AccessPolicy, Caller};
+    use orana_catalog::CatalogConfig;
     use orana_member::{MemberConfig, MemberHandle};
 
+    use super::grpc::origin_without_port;
     use super::*;
 
     /// A running catalog on a real member, and a client on its loopback port.
     pub(super) async fn start_catalog(dir: &Path) -> (Arc<Catalog>, Arc<AccessControl>, Caller) {
         let member = MemberHandle::start(MemberConfig::new(dir), Default::default()).await;
         let member = member.expect("a member");
-        let config = ServerConfig::default();
-        let catalog = Catalog::new(member.clone(), config.catalog());
+        let config = CatalogConfig {
+            empty_service_timeout: Duration::ZERO,
+            health_check_networks: Arc::default(),
+            site: None,
+        };
+        let catalog = Catalog::new(member.clone(), config);
         let tasks = Supervisor::default();
         catalog.spawn_tasks(&tasks);
         // Keeps the tasks running until the test drops its runtime.
         tokio::spawn(async move { tasks.monitor().wait_for_failure().await });
-        let access = AccessControl::new(member, config.access_policy());
-        let caller = access.anonymous(config.origin(ProtocolKind::Nacos, ([127, 0, 0, 1], 1).into(), false));
+        let access = AccessControl::new(member, AccessPolicy::open_on_loopback());
+        let caller = access.anonymous(origin_without_port(([127, 0, 0, 1], 1).into()));
         (catalog, access, caller)
     }
 

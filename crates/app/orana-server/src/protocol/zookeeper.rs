@@ -35,6 +35,7 @@ mod request_permissions;
 mod response_cache;
 mod response_queue;
 mod session;
+mod settings;
 mod socket_writer;
 mod stats;
 mod subscribers;
@@ -42,3 +43,4 @@ mod watch;
 
 pub use adapter::ZooKeeperAdapter;
 pub(crate) use listener::serve;
+pub(crate) use settings::{FOUR_LETTER_WORDS, FourLetterWords, ZooKeeperSettings};

@@ -105,7 +105,7 @@ fn find_differences(database: &Database) -> Vec<MigrationWarning> {
     let sasl = find(&|_, node| schemes_of(node).any(|scheme| scheme == "sasl"));
     let quotas = find(&|path, _| path.starts_with("/zookeeper/quota/") && path.ends_with("/zookeeper_limits"));
     let closed = find(&|path, _| needs_login(path));
-    let large = find(&|_, node| node.data.as_ref().map_or(0, Vec::len) > defaults.max_request_bytes);
+    let large = find(&|_, node| node.data.as_ref().map_or(0, Vec::len) > defaults.transport.max_request_bytes);
     let max_timeout_ms = defaults.max_session_timeout().as_millis() as i32;
     let longest_timeout_ms = database.sessions.values().copied().max();
     let long_timeout = longest_timeout_ms.filter(|longest| *longest > max_timeout_ms);

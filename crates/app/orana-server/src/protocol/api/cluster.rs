@@ -16,7 +16,8 @@ use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
 use orana_operations::{describe_member_role, describe_provisional, describe_state_check};
 
-use super::routing::{ApiRouter, ResponseHead, RouteAccess, RouteContext, route};
+use super::routing::RouteAccess::AdminOrServerUser;
+use super::routing::{ResponseHead, Routes, route};
 use crate::http::ApiError;
 
 /// Maximum time for which `add` waits until a learner has received the data.
@@ -24,10 +25,8 @@ const VOTE_TIMEOUT: Duration = Duration::from_secs(20);
 const VOTE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A removed member still answers, so that the operator learns of its removal.
-impl RouteContext for MemberHandle {}
-
-pub(super) fn add_routes(router: ApiRouter, member: &MemberHandle, administrators: &RouteAccess) -> ApiRouter {
-    let add = route(administrators.clone(), add_member)
+pub(super) fn add_routes(router: Routes, member: &MemberHandle) -> Routes {
+    let add = route(AdminOrServerUser, add_member)
         .or_status(StatusCode::ACCEPTED)
         .head(|addition| ResponseHead {
             has_other_status: matches!(addition, MemberAddition::NotRunning(_)),
@@ -36,11 +35,11 @@ pub(super) fn add_routes(router: ApiRouter, member: &MemberHandle, administrator
     router
         .add(member, route(Role::Viewer, get_cluster))
         .add(member, add)
-        .add(member, route(administrators.clone(), remove_member))
-        .add(member, route(administrators.clone(), replace_member))
-        .add(member, route(administrators.clone(), transfer_leadership))
-        .add(member, route(administrators.clone(), promote_member))
-        .add(member, route(administrators.clone(), resync_member))
+        .add(member, route(AdminOrServerUser, remove_member))
+        .add(member, route(AdminOrServerUser, replace_member))
+        .add(member, route(AdminOrServerUser, transfer_leadership))
+        .add(member, route(AdminOrServerUser, promote_member))
+        .add(member, route(AdminOrServerUser, resync_member))
 }
 
 fn conflict(reason: impl Into<String>) -> ApiError {

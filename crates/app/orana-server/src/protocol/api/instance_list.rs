@@ -17,8 +17,8 @@ use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
-use crate::config::parse_duration;
 use crate::http::ApiError;
+use crate::units::parse_duration;
 
 /// Maximum time for which a request waits. Connections without traffic are closed later.
 const MAX_WAIT: Duration = Duration::from_secs(120);

@@ -22,9 +22,9 @@ use serde::Deserialize;
 use super::instance_server::{InstanceServer, NamespaceQuery, decode_path};
 use super::new_instance::{InstanceOwner, NewInstance, check_name};
 use super::shared_lease::LeaseToken;
-use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
 use crate::member_addresses::{self, AdvertisedPort};
+use crate::units::format_duration;
 
 /// The service and the id in the path of a request.
 type InstancePath = Result<Path<(String, String)>, PathRejection>;

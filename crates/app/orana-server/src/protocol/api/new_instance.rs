@@ -10,8 +10,8 @@ use orana_core::{Address, split_host_port};
 use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
 
 use super::shared_lease::LeaseToken;
-use crate::config::parse_duration;
 use crate::http::ApiError;
+use crate::units::parse_duration;
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
 const TTL_LIMITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);

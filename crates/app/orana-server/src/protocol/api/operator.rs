@@ -17,10 +17,12 @@ use orana_core::{BoxFuture, Secret};
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
-use super::routing::{ApiRouter, RequestScope, ResponseHead, RouteContext, route};
+use super::routing::{RequestCheck, RequestScope, ResponseHead, Routes, route};
 use crate::http::ApiError;
 
-impl RouteContext for Arc<Operations> {
+pub(super) struct CheckedOperations(pub(super) Arc<Operations>);
+
+impl RequestCheck for CheckedOperations {
     fn admit<'a>(
         &'a self,
         caller: &'a Caller,
@@ -28,15 +30,16 @@ impl RouteContext for Arc<Operations> {
         is_change: bool,
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
-            self.prepare_request(is_change).await?;
-            self.check_namespaces(caller, &scope.namespaces, &scope.services)
+            self.0.prepare_request(is_change).await?;
+            self.0
+                .check_namespaces(caller, &scope.namespaces, &scope.services)
                 .await?;
             Ok(())
         })
     }
 }
 
-pub(super) fn add_routes(mut router: ApiRouter, operations: &Arc<Operations>) -> ApiRouter {
+pub(super) fn add_routes(mut router: Routes, operations: &Arc<Operations>) -> Routes {
     for add_topic in [
         inventory, drains, configs, rollouts, changes, monitoring, incidents, accounts,
     ] {
@@ -46,7 +49,7 @@ pub(super) fn add_routes(mut router: ApiRouter, operations: &Arc<Operations>) ->
     router.add(operations, route(Public, explain_problem))
 }
 
-fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(on, route(Viewer, Operations::overview))
         .add(on, route(Viewer, Operations::search))
@@ -88,7 +91,7 @@ fn inventory(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Viewer, Operations::list_events).rows(|list| list.entries))
 }
 
-fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn drains(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(
             on,
@@ -102,7 +105,7 @@ fn drains(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Operator, Operations::release_suspects))
 }
 
-fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn configs(router: Routes, on: &Arc<Operations>) -> Routes {
     let get = route(RoleButNoGuest(Viewer), Operations::get_config).head(|config| ResponseHead {
         etag: Some(config.etag.clone()),
         ..ResponseHead::default()
@@ -140,7 +143,7 @@ fn configs(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Operator, Operations::delete_draft))
 }
 
-fn rollouts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn rollouts(router: Routes, on: &Arc<Operations>) -> Routes {
     // JSON escapes line breaks and quotes.
     let start = route(Operator, Operations::start_rollout).body_limit(2 * MAX_CONFIG_BYTES);
     router
@@ -157,7 +160,7 @@ fn rollouts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(RoleOrDrainer(Viewer), Operations::get_readiness))
 }
 
-fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(
             on,
@@ -174,7 +177,7 @@ fn changes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         )
 }
 
-fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn monitoring(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(on, route(Viewer, Operations::series))
         .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
@@ -197,7 +200,7 @@ fn monitoring(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(RoleButNoGuest(Viewer), Operations::self_check))
 }
 
-fn incidents(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn incidents(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(on, route(Operator, Operations::mute_problem))
         .add(on, route(Operator, Operations::unmute_problem))
@@ -210,7 +213,7 @@ fn incidents(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
         .add(on, route(Admin, Operations::test_webhook))
 }
 
-fn accounts(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+fn accounts(router: Routes, on: &Arc<Operations>) -> Routes {
     let set_up = route(Public, Operations::set_up).creates();
     router
         .add(on, route(Admin, Operations::list_users).rows(|list| list.users))

@@ -26,16 +26,17 @@ use orana_access::{AccessDenied, Caller, FairQueue, Role};
 use orana_api::Endpoint;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
-use self::dispatch::Route;
+use self::dispatch::{Route, RouteEnvironment};
 use crate::http::{ApiError, RequestGuard};
 
-pub(super) use dispatch::{ResponseHead, RouteContext};
+pub(crate) use dispatch::RequestCheck;
+pub(super) use dispatch::ResponseHead;
 pub(super) use document::BinaryBody;
 pub(super) use scope::RequestScope;
 pub(super) use typed_route::{TypedRoute, route};
 
 /// The clients that may use a route.
-#[derive(Clone)]
+#[derive(Clone, Copy)]
 pub(super) enum RouteAccess {
     /// All, also those that may do nothing but log in.
     Public,
@@ -48,13 +49,21 @@ pub(super) enum RouteAccess {
     /// Those with at least this role, but no guests, because the route shows configurations or what other clients have done.
     RoleButNoGuest(Role),
     /// Administrators. Until there is one, also processes of the server's own user on its host.
-    AdminOrServerUser(RequestGuard),
+    AdminOrServerUser,
 }
 
-/// The routes so far, with their description.
-pub(super) struct ApiRouter {
+/// The routes of one feature or protocol adapter.
+#[derive(Default)]
+pub struct Routes {
+    typed: Vec<Route>,
+    handlers: Vec<(RouteAccess, UtoipaMethodRouter)>,
+}
+
+/// The routes of one port so far, with their description.
+pub struct ApiRouter {
     router: OpenApiRouter,
     exports: Arc<FairQueue>,
+    guard: RequestGuard,
 }
 
 impl From<Role> for RouteAccess {
@@ -72,12 +81,12 @@ impl RouteAccess {
             | RouteAccess::RoleEverywhere(role)
             | RouteAccess::RoleOrDrainer(role)
             | RouteAccess::RoleButNoGuest(role) => Some(*role),
-            RouteAccess::AdminOrServerUser(_) => Some(Role::Admin),
+            RouteAccess::AdminOrServerUser => Some(Role::Admin),
         }
     }
 
     /// Returns the caller in the role that the route needs.
-    fn check(&self, head: &Parts) -> Result<Caller, ApiError> {
+    fn check(&self, head: &Parts, guard: &RequestGuard) -> Result<Caller, ApiError> {
         let caller = caller_of(head)?;
         let assume = |role| caller.assume(role, head.method.as_str(), head.uri.path());
         Ok(match self {
@@ -96,7 +105,7 @@ impl RouteAccess {
                 }
                 assume(*role)?
             }
-            RouteAccess::AdminOrServerUser(guard) => {
+            RouteAccess::AdminOrServerUser => {
                 assume(Role::Viewer)?;
                 if caller.account().is_some() || !caller.precedes_setup() {
                     assume(Role::Admin)?;
@@ -114,10 +123,10 @@ impl RouteAccess {
     }
 
     /// Checks each request before its body is read.
-    fn protect(self, methods: MethodRouter) -> MethodRouter {
+    fn protect(self, methods: MethodRouter, guard: RequestGuard) -> MethodRouter {
         methods.route_layer(middleware::from_fn(move |request: Request, next: Next| {
             let (mut head, body) = request.into_parts();
-            let checked = self.check(&head);
+            let checked = self.check(&head, &guard);
             async move {
                 match checked {
                     Ok(caller) => {
@@ -137,50 +146,70 @@ fn caller_of(head: &Parts) -> Result<&Caller, AccessDenied> {
 }
 
 fn reject_unknown(head: &Parts, error: ApiError) -> ApiError {
-    let checked = RouteAccess::Role(Role::Viewer).check(head);
-    checked.err().unwrap_or(error).at(head.uri.path())
+    let assume = |caller: &Caller| caller.assume(Role::Viewer, head.method.as_str(), head.uri.path());
+    let denial = caller_of(head).and_then(assume).err();
+    denial.map_or(error, ApiError::from).at(head.uri.path())
 }
 
-impl ApiRouter {
-    pub(super) fn new(exports: Arc<FairQueue>) -> ApiRouter {
-        ApiRouter {
-            router: OpenApiRouter::with_openapi(document::frame()),
-            exports,
-        }
-    }
-
+impl Routes {
     /// Adds the route of a request of `orana-api`. Its handler gets `context`.
-    pub(super) fn add<C: RouteContext + Clone, E: Endpoint>(self, context: &C, route: TypedRoute<C, E>) -> ApiRouter {
-        self.add_route(route.bind(context.clone()))
-    }
-
-    fn add_route(mut self, route: Route) -> ApiRouter {
-        let spec = &route.spec;
-        let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
-        let role = spec.access.role();
-        let methods = route.into_methods(self.exports.clone());
-        for (schemas, mut paths) in descriptions {
-            document::complete(&mut paths, role);
-            self.router = self.router.routes((schemas, paths, methods.clone()));
-        }
+    #[must_use]
+    pub fn add<C: Clone + Send + Sync + 'static, E: Endpoint>(
+        mut self,
+        context: &C,
+        route: TypedRoute<C, E>,
+    ) -> Routes {
+        self.typed.push(route.bind(context.clone()));
         self
     }
 
     /// Adds handlers that read their requests themselves, and that `#[utoipa::path]` describes.
-    pub(super) fn add_handlers<S>(
+    #[must_use]
+    pub fn add_handlers<S: Clone + Send + Sync + 'static>(
         mut self,
         state: &S,
         access: impl Into<RouteAccess>,
         handlers: UtoipaMethodRouter<S>,
-    ) -> ApiRouter
-    where
-        S: Clone + Send + Sync + 'static,
-    {
-        let access = access.into();
-        let (schemas, mut paths, methods) = handlers;
-        document::complete(&mut paths, access.role());
-        let methods = access.protect(methods.with_state(state.clone()));
-        self.router = self.router.routes((schemas, paths, methods));
+    ) -> Routes {
+        let (schemas, paths, methods) = handlers;
+        let handlers = (schemas, paths, methods.with_state(state.clone()));
+        self.handlers.push((access.into(), handlers));
+        self
+    }
+}
+
+impl ApiRouter {
+    /// `exports` limits the concurrent exports of all ports, and `guard` belongs to this port.
+    pub fn new(exports: Arc<FairQueue>, guard: RequestGuard) -> ApiRouter {
+        ApiRouter {
+            router: OpenApiRouter::with_openapi(document::frame()),
+            exports,
+            guard,
+        }
+    }
+
+    /// Adds routes. `check` runs before the handler of each typed route.
+    #[must_use]
+    pub fn mount(mut self, routes: Routes, check: Option<&Arc<dyn RequestCheck>>) -> ApiRouter {
+        for route in routes.typed {
+            let spec = &route.spec;
+            let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
+            let role = spec.access.role();
+            let methods = route.into_methods(RouteEnvironment {
+                exports: self.exports.clone(),
+                guard: self.guard.clone(),
+                check: check.cloned(),
+            });
+            for (schemas, mut paths) in descriptions {
+                document::complete(&mut paths, role);
+                self.router = self.router.routes((schemas, paths, methods.clone()));
+            }
+        }
+        for (access, (schemas, mut paths, methods)) in routes.handlers {
+            document::complete(&mut paths, access.role());
+            let methods = access.protect(methods, self.guard.clone());
+            self.router = self.router.routes((schemas, paths, methods));
+        }
         self
     }
 
@@ -192,7 +221,7 @@ impl ApiRouter {
         let description = Arc::new(description);
         let response = get(move || std::future::ready(Json(description)));
         router
-            .route(document::PATH, viewers.protect(response))
+            .route(document::PATH, viewers.protect(response, self.guard))
             .method_not_allowed_fallback(async |head: Parts| {
                 let detail = "this path does not support the method; the header `Allow` lists the supported ones";
                 reject_unknown(&head, ApiError::new(StatusCode::METHOD_NOT_ALLOWED, detail))

@@ -20,9 +20,9 @@ use tokio::sync::Notify;
 
 use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::parse_ttl;
-use crate::config::format_duration;
 use crate::http::{ApiError, read_body};
 use crate::member_addresses::{self, AdvertisedPort};
+use crate::units::format_duration;
 
 const MAX_RETRY_SECONDS: u32 = 3;
 /// How often a binding looks whether quorum has been restored.

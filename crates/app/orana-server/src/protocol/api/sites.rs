@@ -6,15 +6,13 @@ use orana_access::Role::{Operator, Reader, Viewer};
 use orana_operations::Operations;
 
 use super::routing::RouteAccess::{AdminOrServerUser, RoleButNoGuest, RoleEverywhere};
-use super::routing::{ApiRouter, route};
-use crate::http::RequestGuard;
+use super::routing::{Routes, route};
 
-pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>, guard: &RequestGuard) -> ApiRouter {
-    let administrators = || AdminOrServerUser(guard.clone());
+pub(super) fn add_routes(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(on, route(Viewer, Operations::list_sites))
-        .add(on, route(administrators(), Operations::add_site))
-        .add(on, route(administrators(), Operations::remove_site))
+        .add(on, route(AdminOrServerUser, Operations::add_site))
+        .add(on, route(AdminOrServerUser, Operations::remove_site))
         .add(on, route(RoleButNoGuest(Reader), Operations::read_offer))
         .add(on, route(RoleButNoGuest(Reader), Operations::report_drains))
         .add(on, route(RoleEverywhere(Operator), Operations::forget_follower))

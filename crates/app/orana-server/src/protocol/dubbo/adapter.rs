@@ -23,14 +23,14 @@ use super::client_session::ClientSession;
 use super::layout::RegistrationNode;
 use super::path_owners::PathOwners;
 use super::publisher::ListPublisher;
+use super::settings::DubboSettings;
 use super::stats::DubboCounters;
-use crate::config::ServerConfig;
 
 /// The Dubbo protocol adapter, one for each listening address.
 pub struct DubboAdapter {
     pub(super) member: MemberHandle,
     pub(super) access: Arc<AccessControl>,
-    pub(super) config: Arc<ServerConfig>,
+    pub(super) config: Arc<DubboSettings>,
     pub(crate) stats: DubboCounters,
     pub(crate) publisher: ListPublisher,
     pub(super) path_owners: PathOwners,
@@ -47,7 +47,7 @@ pub struct DubboAdapter {
 
 impl DubboAdapter {
     /// Creates the protocol adapter of this member.
-    pub fn new(member: MemberHandle, config: Arc<ServerConfig>, access: Arc<AccessControl>) -> Arc<DubboAdapter> {
+    pub fn new(member: MemberHandle, config: Arc<DubboSettings>, access: Arc<AccessControl>) -> Arc<DubboAdapter> {
         Arc::new(DubboAdapter {
             publisher: ListPublisher::new(member.clone()),
             member,

@@ -118,7 +118,7 @@ impl ClientSession {
     /// Registers a URL until it is unregistered or the session ends.
     pub(super) async fn register(&self, url: &ServiceUrl) -> Result<(), RpcError> {
         let node = RegistrationNode::from_url(url)?;
-        let limit = self.adapter.config.dubbo_max_registrations;
+        let limit = self.adapter.config.max_registrations;
         let fresh = {
             let mut state = self.state.lock();
             if state.closed {
@@ -169,7 +169,7 @@ impl ClientSession {
             .share
             .reserve_subscription(key.0.len())
             .map_err(exception::over_share)?;
-        let limit = self.adapter.config.dubbo_max_callbacks;
+        let limit = self.adapter.config.max_callbacks;
         let (subscription, before) = {
             let mut state = self.state.lock();
             if state.closed {
@@ -229,7 +229,7 @@ impl ClientSession {
     pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
         let (mut is_unresponsive, mut last_contact_at) = (false, Instant::now());
         let mut notifiers = tokio::task::JoinSet::new();
-        let mut tick = tokio::time::interval(self.adapter.config.dubbo_session_timeout / 20);
+        let mut tick = tokio::time::interval(self.adapter.config.transport.dubbo_session_timeout / 20);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let stopped = self.adapter.stopped();
         tokio::pin!(closed, stopped);
@@ -257,7 +257,7 @@ impl ClientSession {
                         break;
                     }
                     // If the lease has ended because the client is silent, the client must speak first.
-                    if last_contact_at.elapsed() < self.adapter.config.dubbo_session_timeout {
+                    if last_contact_at.elapsed() < self.adapter.config.transport.dubbo_session_timeout {
                         self.register_again().await;
                     }
                 }
@@ -329,7 +329,10 @@ impl ClientSession {
         if let Some(lease) = &self.state.lock().lease {
             return Ok(lease.id);
         }
-        let fresh = self.registrar.grant(self.adapter.config.dubbo_session_timeout).await?;
+        let fresh = self
+            .registrar
+            .grant(self.adapter.config.transport.dubbo_session_timeout)
+            .await?;
         let deadline = self.adapter.member.lease_deadline(fresh);
         let (lease, superfluous) = {
             let mut state = self.state.lock();
@@ -399,7 +402,7 @@ impl ClientSession {
             self.drop_subscription(subscription);
         }
         tokio::select! {
-            () = self.keep_registrations(self.adapter.config.dubbo_grace) => {}
+            () = self.keep_registrations(self.adapter.config.grace) => {}
             () = self.adapter.stopped() => {}
         }
         let (lease, registered) = {
@@ -445,13 +448,13 @@ impl ClientSession {
             && !left.is_zero()
         {
             self.renew();
-            tokio::time::sleep(left.min(self.adapter.config.dubbo_session_timeout / 3)).await;
+            tokio::time::sleep(left.min(self.adapter.config.transport.dubbo_session_timeout / 3)).await;
         }
     }
 }
 
 fn track_connection(adapter: &DubboAdapter, peer: SocketAddr, session: Weak<ClientSession>) -> TrackedConnection {
-    let period = Some(adapter.config.dubbo_session_timeout);
+    let period = Some(adapter.config.transport.dubbo_session_timeout);
     adapter
         .member
         .track_connection(("dubbo", peer.ip()), period, None, move || {

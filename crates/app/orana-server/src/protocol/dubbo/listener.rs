@@ -12,8 +12,7 @@ use tokio::sync::watch;
 
 use super::adapter::DubboAdapter;
 use super::service::RegistryService;
-use crate::admission::{ClientListener, RpcSupervisor};
-use crate::config::ServerConfig;
+use crate::admission::{ClientListener, RpcSupervisor, TransportSettings};
 
 /// The port with its services.
 pub(crate) struct DubboListener {
@@ -24,7 +23,7 @@ pub(crate) struct DubboListener {
 }
 
 /// The server for the connections of a port with `dubbo://`.
-pub(crate) fn rpc_server(listener: &ClientListener, config: &ServerConfig) -> io::Result<RpcServer> {
+pub(crate) fn rpc_server(listener: &ClientListener, config: &TransportSettings) -> io::Result<RpcServer> {
     let mut options = ServerOptions::default();
     options.max_queued_bytes = config.max_out_queue_bytes;
     // Dubbo clients send heartbeats only once a minute.
@@ -35,7 +34,7 @@ pub(crate) fn rpc_server(listener: &ClientListener, config: &ServerConfig) -> io
 impl DubboListener {
     /// Exports the registry service.
     pub(crate) fn open(listener: ClientListener, adapter: Arc<DubboAdapter>) -> io::Result<DubboListener> {
-        let server = rpc_server(&listener, &adapter.config)?;
+        let server = rpc_server(&listener, &adapter.config.transport)?;
         let mut exported = Vec::new();
         for package in JavaPackage::ALL {
             let service = RegistryService::new(adapter.clone(), package);

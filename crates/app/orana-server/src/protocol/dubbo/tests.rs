@@ -15,8 +15,9 @@ use super::layout::RegistrationNode;
 use super::notify_list::NotifyList;
 use super::publisher::ListPublisher;
 use super::query::SubscriptionQuery;
+use super::settings::DubboSettings;
 use super::subscription::{ClientSubscription, NotifyListener};
-use crate::config::ServerConfig;
+use crate::admission::TransportSettings;
 
 async fn member(dir: &Path) -> MemberHandle {
     let config = MemberConfig::new(dir);
@@ -24,12 +25,17 @@ async fn member(dir: &Path) -> MemberHandle {
 }
 
 fn adapter(member: &MemberHandle) -> Arc<DubboAdapter> {
-    let config = ServerConfig {
-        dubbo_session_timeout: Duration::from_secs(60),
-        ..ServerConfig::default()
+    let settings = DubboSettings {
+        transport: TransportSettings {
+            dubbo_session_timeout: Duration::from_secs(60),
+            ..TransportSettings::default()
+        },
+        grace: Duration::ZERO,
+        max_registrations: 100,
+        max_callbacks: 100,
     };
-    let access = orana_access::AccessControl::new(member.clone(), config.access_policy());
-    DubboAdapter::new(member.clone(), Arc::new(config), access)
+    let access = orana_access::AccessControl::new(member.clone(), orana_access::AccessPolicy::open_on_loopback());
+    DubboAdapter::new(member.clone(), Arc::new(settings), access)
 }
 
 /// Opens a session that never closes.

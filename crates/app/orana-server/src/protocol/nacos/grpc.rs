@@ -50,7 +50,6 @@ use orana_state::{LeaseId, ServiceDirectory};
 use tokio::sync::Semaphore;
 
 use super::naming::NamingService;
-use crate::config::ServerConfig;
 use crate::scheduler::Scheduler;
 use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
@@ -58,7 +57,7 @@ use previous_connections::PreviousConnections;
 use service_topics::ServiceTopics;
 
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
-pub(crate) use request::connection_id;
+pub(crate) use request::{connection_id, origin_without_port};
 
 /// Limits how many fuzzy watch requests list the names of a namespace at the same time.
 const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;
@@ -66,7 +65,8 @@ const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;
 /// What all connections share.
 pub(crate) struct NacosGrpcAdapter {
     member: MemberHandle,
-    config: Arc<ServerConfig>,
+    /// Whether clients can log in over HTTPS.
+    offers_tls: bool,
     access: Arc<AccessControl>,
     catalog: Arc<Catalog>,
     naming: Arc<NamingService>,
@@ -96,7 +96,7 @@ pub(crate) struct ConnectedClient {
 impl NacosGrpcAdapter {
     pub(super) fn new(
         catalog: Arc<Catalog>,
-        config: Arc<ServerConfig>,
+        offers_tls: bool,
         access: Arc<AccessControl>,
         naming: Arc<NamingService>,
         scheduler: Arc<Scheduler>,
@@ -109,7 +109,7 @@ impl NacosGrpcAdapter {
             fuzzy_list_permits: Semaphore::new(MAX_CONCURRENT_FUZZY_LISTS),
             traffic: Arc::default(),
             member,
-            config,
+            offers_tls,
             access,
             catalog,
             naming,

@@ -22,9 +22,9 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::routing::{get, post, put};
-use orana_operations::Operations;
 
 use super::NacosAdapter;
+use super::features::NacosFeatures;
 use response::{NamingRequest, enveloped, enveloped_on_error, plain};
 
 pub(super) use paging::MAX_PAGE_ROWS;
@@ -59,14 +59,14 @@ macro_rules! v2 {
 }
 
 /// The paths below `/nacos`, without the configuration service.
-pub(super) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosAdapter>> {
+pub(super) fn routes(features: &Arc<dyn NacosFeatures>) -> Router<Arc<NacosAdapter>> {
     naming_v1()
         .merge(naming_v2())
         .merge(naming_v3())
         .merge(admin_v3())
         .merge(operators())
         .merge(console())
-        .merge(prometheus::routes(operations))
+        .merge(prometheus::routes(features))
 }
 
 fn naming_v1() -> Router<Arc<NacosAdapter>> {

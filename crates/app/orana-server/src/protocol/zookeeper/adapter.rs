@@ -14,15 +14,15 @@ use super::client_connection::ClientConnection;
 use super::output_budget::OutputBudget;
 use super::response_cache::ResponseCache;
 use super::response_queue::CloseState;
+use super::settings::ZooKeeperSettings;
 use super::stats::ZooKeeperCounters;
 use super::subscribers::ListReaders;
-use crate::config::ServerConfig;
 
 /// The ZooKeeper protocol adapter, one for each listening address.
 pub struct ZooKeeperAdapter {
     pub(super) member: MemberHandle,
     pub(super) access: Arc<orana_access::AccessControl>,
-    pub(super) config: Arc<ServerConfig>,
+    pub(super) config: Arc<ZooKeeperSettings>,
     pub(crate) stats: ZooKeeperCounters,
     /// Set when the port opens.
     pub(crate) port: OnceLock<orana_api::status::PortStatus>,
@@ -48,10 +48,10 @@ impl ZooKeeperAdapter {
     /// Creates the protocol adapter of this member.
     pub fn new(
         member: MemberHandle,
-        config: Arc<ServerConfig>,
+        config: Arc<ZooKeeperSettings>,
         access: Arc<orana_access::AccessControl>,
     ) -> Arc<ZooKeeperAdapter> {
-        let output_budget = OutputBudget::new(config.max_unread_bytes);
+        let output_budget = OutputBudget::new(config.transport.max_unread_bytes);
         Arc::new(ZooKeeperAdapter {
             member,
             config,

@@ -91,7 +91,10 @@ impl ClientConnection {
         let route = admitted.route();
         let peer = route.client;
         let identities = auth::address_identity(peer.ip());
-        let (limit, output_budget) = (adapter.config.max_out_queue_bytes, adapter.output_budget.clone());
+        let (limit, output_budget) = (
+            adapter.config.transport.max_out_queue_bytes,
+            adapter.output_budget.clone(),
+        );
         let connection = Arc::new_cyclic(|me| ClientConnection {
             weak_self: me.clone(),
             id: adapter.next_connection_id(),
@@ -360,7 +363,7 @@ impl ClientConnection {
             identities,
             share: &self.share,
             permissions: &self.permissions,
-            max_data_bytes: self.adapter.config.max_request_bytes,
+            max_data_bytes: self.adapter.config.transport.max_request_bytes,
         };
         match request {
             Ok(request) => {

@@ -314,7 +314,7 @@ impl ConnectionTask {
 
     /// The next time at which a timeout expires or a delayed event is due.
     fn deadline(&self, status: &QueueStatus) -> Option<Instant> {
-        let handshake = (!self.handshake_done).then(|| self.accepted + self.adapter.config.handshake_timeout);
+        let handshake = (!self.handshake_done).then(|| self.accepted + self.adapter.config.transport.handshake_timeout);
         let stalled = (status.backlogged && !self.flushed).then_some(self.progress + STALL_TIMEOUT);
         let flush = (status.close_state == CloseState::AfterFlush).then_some(self.flush_deadline());
         // This applies only while the server itself is ready to read.
@@ -356,7 +356,7 @@ impl ConnectionTask {
                 return Some(reason);
             }
         }
-        if !self.handshake_done && now >= self.accepted + self.adapter.config.handshake_timeout {
+        if !self.handshake_done && now >= self.accepted + self.adapter.config.transport.handshake_timeout {
             return Some(CloseReason::LimitExceeded(
                 "no complete request within `handshake-timeout`",
             ));
@@ -452,7 +452,7 @@ impl ConnectionTask {
     fn update_partial_since(&mut self, fresh: bool) {
         let waits = !self.partial.is_empty()
             && matches!(
-                next_frame(&self.partial, self.adapter.config.max_request_bytes),
+                next_frame(&self.partial, self.adapter.config.transport.max_request_bytes),
                 Ok(None)
             );
         self.partial_since = match self.partial_since {
@@ -543,7 +543,7 @@ impl ConnectionTask {
                 format!(
                     "more than {} bytes (`max-out-queue-bytes`) were queued for it, or its reply did not fit into \
                      `max-unread-bytes`",
-                    adapter.config.max_out_queue_bytes
+                    adapter.config.transport.max_out_queue_bytes
                 )
             }
             CloseReason::UnreadOutput => {

@@ -15,7 +15,7 @@ use super::client_connection::ClientConnection;
 use super::dump;
 use super::ensemble::EnsembleReport;
 use super::response_queue::CloseState;
-use crate::config::FOUR_LETTER_WORDS;
+use super::settings::FOUR_LETTER_WORDS;
 
 /// The version for monitoring tools and clients. They parse the digits at the start. The date has the
 /// only format that all known parsers of `srvr` accept.
@@ -262,9 +262,9 @@ impl FourLetterReport<'_> {
             disk.snapshot_bytes,
             disk.log_bytes,
             config.tick_time.as_millis(),
-            config.max_connections_per_address,
-            config.min_session_timeout().as_millis(),
-            config.max_session_timeout().as_millis(),
+            config.transport.max_connections_per_address,
+            config.min_session_timeout.as_millis(),
+            config.max_session_timeout.as_millis(),
             dir = config.data.display(),
         )
     }

@@ -22,15 +22,13 @@ impl LoginProgress {
             return true;
         }
         let config = &connection.adapter.config;
-        let frame = next_frame(bytes, config.max_request_bytes).ok().flatten();
+        let frame = next_frame(bytes, config.transport.max_request_bytes).ok().flatten();
         // The handshake waits for the rest, or reports the error.
         let Some(request) = frame.and_then(|(body, _)| ConnectRequest::decode(body).ok()) else {
             return true;
         };
         let wanted = Duration::from_millis(request.timeout_ms.try_into().unwrap_or(0));
-        let timeout = wanted
-            .max(config.min_session_timeout())
-            .min(config.max_session_timeout());
+        let timeout = wanted.max(config.min_session_timeout).min(config.max_session_timeout);
         let lease = LeaseId(request.session_id);
         let member = &connection.adapter.member;
         // A resumption that writes nothing must not count, or the retries during an outage would use up the limit.

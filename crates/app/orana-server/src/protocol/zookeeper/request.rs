@@ -74,6 +74,7 @@ impl ClientConnection {
         let in_flight = self
             .adapter
             .config
+            .transport
             .max_requests_per_connection
             .saturating_sub(queue.deferred.len());
         // Reads are limited only while requests are deferred. Otherwise they are answered immediately.
@@ -87,7 +88,7 @@ impl ClientConnection {
     /// Handles the connect request and returns the number of bytes used. No further request may be read
     /// before the session exists.
     pub(super) fn handle_connect(self: &Arc<Self>, bytes: &[u8], now: Instant) -> Result<usize, ProtocolError> {
-        let Some((body, used)) = next_frame(bytes, self.adapter.config.max_request_bytes)? else {
+        let Some((body, used)) = next_frame(bytes, self.adapter.config.transport.max_request_bytes)? else {
             return Ok(0);
         };
         let request = ConnectRequest::decode(body).map_err(|error| ProtocolError::NoConnect(error.to_string()))?;
@@ -224,7 +225,7 @@ impl ClientConnection {
     fn wait_for_revocation(self: &Arc<Self>, lease: LeaseId) {
         let connection = self.clone();
         tokio::spawn(async move {
-            let deadline = Instant::now() + connection.adapter.config.handshake_timeout;
+            let deadline = Instant::now() + connection.adapter.config.transport.handshake_timeout;
             let is_ending = || {
                 let lease = connection.adapter.member.find_lease(lease);
                 lease.is_some_and(|lease| lease.is_revoking())
@@ -244,7 +245,7 @@ impl ClientConnection {
             let mut capacity = self.request_capacity(&self.queue.lock());
             while capacity > 0 {
                 let rest = bytes.get(used..).unwrap_or_default();
-                let Some((frame, length)) = next_frame(rest, self.adapter.config.max_request_bytes)? else {
+                let Some((frame, length)) = next_frame(rest, self.adapter.config.transport.max_request_bytes)? else {
                     break;
                 };
                 used += length;

@@ -11,7 +11,7 @@ use orana_state::{CommandAction, LeaseId, State};
 use orana_wire::zookeeper::{ConnectRequest, ConnectResponse};
 use subtle::ConstantTimeEq;
 
-use crate::config::ServerConfig;
+use super::settings::ZooKeeperSettings;
 
 /// The session of a connection.
 pub(super) struct SessionLease {
@@ -48,7 +48,7 @@ pub(super) enum ConnectDecision {
 /// Decides how to answer a connect request.
 pub(super) fn decide_connect(
     member: &MemberHandle,
-    config: &ServerConfig,
+    config: &ZooKeeperSettings,
     request: &ConnectRequest<'_>,
 ) -> ConnectDecision {
     if request.last_zxid_seen > member.read(|state| state.zxid().0) {
@@ -56,8 +56,8 @@ pub(super) fn decide_connect(
     }
     let timeout_ms = clamp_timeout(
         request.timeout_ms,
-        config.min_session_timeout(),
-        config.max_session_timeout(),
+        config.min_session_timeout,
+        config.max_session_timeout,
     );
     if request.session_id == 0 {
         let mut secret = [0; 16];

@@ -7,9 +7,9 @@ use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_operations::Operations;
 
 use crate::protocol::api::routing::RouteAccess::{RoleButNoGuest, RoleEverywhere};
-use crate::protocol::api::routing::{ApiRouter, route};
+use crate::protocol::api::routing::{Routes, route};
 
-pub(super) fn add_routes(router: ApiRouter, on: &Arc<Operations>) -> ApiRouter {
+pub(super) fn add_routes(router: Routes, on: &Arc<Operations>) -> Routes {
     let create = route(RoleEverywhere(Operator), Operations::create_namespace).creates();
     let import = route(Operator, Operations::import_configs).body_limit(MAX_IMPORT_BYTES);
     router

@@ -20,22 +20,27 @@ use orana_member::panic_policy::spawn_blocking;
 use super::document::TypeSchema;
 use super::fields::{FieldTable, SentFields};
 use super::{RequestScope, RouteAccess, caller_of, export, rule_path};
-use crate::http::{ApiError, read_limited_body, session_token, set_session_cookie};
+use crate::http::{ApiError, RequestGuard, read_limited_body, session_token, set_session_cookie};
 
 /// The body limit for a client without any role.
 const MAX_LOGIN_BYTES: usize = 8 << 10;
 
-/// What the handlers of some routes work on.
-pub(in crate::protocol::api) trait RouteContext: Send + Sync + 'static {
-    /// Runs before each handler, and can reject the namespaces and services that the request names.
+/// Runs before a handler, and can reject the namespaces and services that the request names.
+pub trait RequestCheck: Send + Sync {
+    /// `is_change` is set for every method other than `GET`.
     fn admit<'a>(
         &'a self,
-        _caller: &'a Caller,
-        _scope: &'a RequestScope,
-        _is_change: bool,
-    ) -> BoxFuture<'a, Result<(), ApiError>> {
-        Box::pin(std::future::ready(Ok(())))
-    }
+        caller: &'a Caller,
+        scope: &'a RequestScope,
+        is_change: bool,
+    ) -> BoxFuture<'a, Result<(), ApiError>>;
+}
+
+/// What a route gets from the port on which it is mounted.
+pub(super) struct RouteEnvironment {
+    pub(super) exports: Arc<FairQueue>,
+    pub(super) guard: RequestGuard,
+    pub(super) check: Option<Arc<dyn RequestCheck>>,
 }
 
 /// Everything about a route except its handler.
@@ -57,8 +62,6 @@ pub(super) struct RouteSpec {
 
 /// A handler whose request and response types are erased.
 pub(super) trait Operation: Send + Sync {
-    fn context(&self) -> &dyn RouteContext;
-
     /// Decodes the request, without running the handler yet.
     fn decode<'a>(&'a self, caller: &'a Caller, input: RawInput<'_>) -> Result<PendingCall<'a>, ApiError>;
 }
@@ -105,41 +108,44 @@ pub(super) struct Route {
 }
 
 impl Route {
-    pub(super) fn into_methods(self, exports: Arc<FairQueue>) -> MethodRouter {
+    pub(super) fn into_methods(self, environment: RouteEnvironment) -> MethodRouter {
         // Only the fields tell whether a request is a dry run, so `handle` checks the full role.
         let least_access = if self.spec.fields.has("dry_run") {
             Role::Viewer.into()
         } else {
-            self.spec.access.clone()
+            self.spec.access
         };
         let filter = MethodFilter::try_from(self.spec.method.clone()).unwrap_or(MethodFilter::GET);
-        let route = Arc::new(self);
-        least_access.protect(on(filter, move |request: Request| async move {
+        let guard = environment.guard.clone();
+        let (route, environment) = (Arc::new(self), Arc::new(environment));
+        let methods = on(filter, move |request: Request| async move {
             let (mut head, body) = request.into_parts();
-            let result = route.handle(&mut head, body, exports).await;
+            let result = route.handle(&mut head, body, &environment).await;
             let mut response = result.unwrap_or_else(|error| error.at(head.uri.path()).into_response());
             let headers = response.headers_mut();
             headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
             headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
             response
-        }))
+        });
+        least_access.protect(methods, guard)
     }
 
-    async fn handle(&self, head: &mut Parts, body: Body, exports: Arc<FairQueue>) -> Result<Response, ApiError> {
+    async fn handle(&self, head: &mut Parts, body: Body, environment: &RouteEnvironment) -> Result<Response, ApiError> {
         let mut caller = caller_of(head)?.clone();
         let input = self.spec.read_input(&caller, head, body).await?;
         if self.spec.fields.has("dry_run") && !input.fields.asks_for_dry_run() {
-            caller = self.spec.access.check(head)?;
+            caller = self.spec.access.check(head, &environment.guard)?;
         }
         let mut scope = RequestScope::of_fields(&input.fields);
         scope.add_path(head.uri.path(), &input.path);
         let call = self.operation.decode(&caller, input)?;
 
-        let is_change = self.spec.method != Method::GET;
-        self.operation.context().admit(&caller, &scope, is_change).await?;
+        if let Some(check) = &environment.check {
+            check.admit(&caller, &scope, self.spec.method != Method::GET).await?;
+        }
 
         if call.is_export {
-            let permit = exports.acquire(caller.name().to_owned()).await;
+            let permit = environment.exports.acquire(caller.name().to_owned()).await;
             let permit = permit.map_err(ApiError::internal)?;
             let output = call.output.await?;
             let file = spawn_blocking(move || {

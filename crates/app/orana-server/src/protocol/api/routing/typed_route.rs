@@ -12,7 +12,7 @@ use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::RouteAccess;
-use super::dispatch::{CallOutput, Operation, PendingCall, RawInput, ResponseHead, Route, RouteContext, RouteSpec};
+use super::dispatch::{CallOutput, Operation, PendingCall, RawInput, ResponseHead, Route, RouteSpec};
 use super::document::TypeSchema;
 use super::export::ExportRows;
 use super::fields::FieldTable;
@@ -94,7 +94,7 @@ pub(in crate::protocol::api) fn route<C: 'static, E: Endpoint<Response: ToSchema
     }
 }
 
-impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
+impl<C: Send + Sync + 'static, E: Endpoint> TypedRoute<C, E> {
     /// A success has the status 201.
     pub(in crate::protocol::api) fn creates(mut self) -> Self {
         self.spec.status = StatusCode::CREATED;
@@ -144,11 +144,7 @@ impl<C: RouteContext, E: Endpoint> TypedRoute<C, E> {
     }
 }
 
-impl<C: RouteContext, E: Endpoint> Operation for TypedOperation<C, E> {
-    fn context(&self) -> &dyn RouteContext {
-        &self.context
-    }
-
+impl<C: Send + Sync + 'static, E: Endpoint> Operation for TypedOperation<C, E> {
     fn decode<'a>(&'a self, caller: &'a Caller, input: RawInput<'_>) -> Result<PendingCall<'a>, ApiError> {
         let mut request: E = input.fields.decode()?;
         request.set_path_values(&input.path).map_err(ApiError)?;

@@ -14,7 +14,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use orana_catalog::{Audience, ConfigId, Release, StoredVersion};
 use orana_core::Timestamp;
-use orana_operations::Operations;
 use orana_wire::nacos::archive::ArchiveForm;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConfigPublication, content_md5};
@@ -25,6 +24,7 @@ use super::http_request::ConfigRequest;
 use super::search::{ConfigPage, ConfigSearch, numeric_id};
 use super::{ConfigError, find_release, format_of};
 use crate::protocol::nacos::NacosAdapter;
+use crate::protocol::nacos::features::NacosFeatures;
 
 /// The version of the API, which decides the form of an answer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -53,8 +53,8 @@ const ATTRIBUTES: [&str; 11] = [
 ];
 
 /// The paths below `/nacos`.
-pub(crate) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosAdapter>> {
-    let shared = operations.clone();
+pub(crate) fn routes(features: &Arc<dyn NacosFeatures>) -> Router<Arc<NacosAdapter>> {
+    let shared = features.clone();
     let write = move |request: ConfigRequest| publish_or_transfer(shared.clone(), request);
     let v1 = get(get_or_search).post(write).delete(remove_v1);
     Router::new()
@@ -70,7 +70,7 @@ pub(crate) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosAdapter>> 
         .route("/nacos/v2/cs/config/searchDetail", get(search_v2))
         .route("/nacos/v3/client/cs/config", get(get_v3))
         .merge(history::routes())
-        .merge(admin::routes(operations))
+        .merge(admin::routes(features))
 }
 
 fn success(data: impl Serialize) -> Response {
@@ -288,11 +288,11 @@ fn tenant(id: &ConfigId) -> &str {
 }
 
 /// `POST /v1/cs/configs`
-async fn publish_or_transfer(operations: Arc<Operations>, request: ConfigRequest) -> Response {
+async fn publish_or_transfer(features: Arc<dyn NacosFeatures>, request: ConfigRequest) -> Response {
     if request.text(&["import"]) == "true" {
-        Box::pin(transfer::import(ApiVersion::V1, operations, request)).await
+        Box::pin(transfer::import(ApiVersion::V1, features, request)).await
     } else if request.text(&["clone"]) == "true" {
-        Box::pin(transfer::clone(ApiVersion::V1, operations, request)).await
+        Box::pin(transfer::clone(ApiVersion::V1, features, request)).await
     } else {
         done(ApiVersion::V1, publish(request).await)
     }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{AccessDenied, Caller, ProtocolKind, Role};
+use orana_access::{AccessDenied, Caller, ClientOrigin, ProtocolKind, Role};
 use orana_catalog::ConfigClient;
 use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::panic_policy::isolate_future;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::client_connection::ClientConnection;
 use super::response::Response;
 use super::{NacosGrpcAdapter, config_request, fuzzy_watch, naming_request};
-use crate::admission::RequestPermit;
+use crate::admission::{RequestPermit, is_loopback};
 use crate::http::NacosCredentials;
 use crate::scheduler::{MIN_REJECTION_TIME, Overloaded, RequestPriority, RunningWrite, Scheduler};
 
@@ -226,14 +226,14 @@ async fn admit(
     payload: &Payload,
     request: &ClientRequest,
 ) -> Result<Caller, AccessDenied> {
-    let NacosGrpcAdapter { access, config, .. } = adapter;
+    let access = &adapter.access;
     let origin = RequestPermit::of_current_call(|permit| permit.route.origin(ProtocolKind::Nacos));
-    let mut origin = origin.unwrap_or_else(|| config.origin(ProtocolKind::Nacos, connection.peer, false));
+    let mut origin = origin.unwrap_or_else(|| origin_without_port(connection.peer));
     let headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
     let found = NacosCredentials::from_headers(headers.map(|(name, value)| (name.as_str(), value.as_bytes())));
     // Clients can log in over HTTPS and still use plain gRPC, so a token is accepted wherever such a login is
     // possible. A password gets no such exception.
-    origin.is_encrypted |= found.has_token() && config.http_tls != crate::config::TlsMode::Off;
+    origin.is_encrypted |= found.has_token() && adapter.offers_tls;
     let credentials = found.select();
     let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
         Some(credentials) => access.authenticate(origin, credentials).await?,
@@ -261,4 +261,15 @@ fn header(payload: &Payload, wanted: &str) -> String {
         .find(|(name, _)| name.eq_ignore_ascii_case(wanted))
         .map(|(_, value)| value.clone())
         .unwrap_or_default()
+}
+
+/// The origin of a request that did not pass through a client port, which happens only in tests.
+pub(crate) fn origin_without_port(peer: SocketAddr) -> ClientOrigin {
+    ClientOrigin {
+        protocol: ProtocolKind::Nacos,
+        address: peer.ip(),
+        is_loopback_port: is_loopback(peer),
+        is_encrypted: false,
+        is_proxied: false,
+    }
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
+use orana_access::AccessPolicy;
 use orana_catalog::SubscriberSource;
 use orana_core::MessageStream;
 use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
@@ -28,22 +29,21 @@ use tokio::time::timeout;
 use super::client_stream::ClientStream;
 use super::response::{AcceptedEncoding, unframe};
 use super::{NacosGrpcAdapter, request};
-use crate::config::ServerConfig;
 use crate::protocol::nacos::naming::{NamingService, service_id};
 use crate::protocol::nacos::tests::start_catalog;
 use crate::scheduler::Scheduler;
 
 async fn adapter(dir: &Path) -> Arc<NacosGrpcAdapter> {
-    adapter_with(dir, ServerConfig::default()).await
+    adapter_with(dir, AccessPolicy::open_on_loopback()).await
 }
 
-async fn adapter_with(dir: &Path, config: ServerConfig) -> Arc<NacosGrpcAdapter> {
+async fn adapter_with(dir: &Path, policy: AccessPolicy) -> Arc<NacosGrpcAdapter> {
     let (catalog, ..) = start_catalog(dir).await;
-    let access = orana_access::AccessControl::new(catalog.member().clone(), config.access_policy());
+    let access = orana_access::AccessControl::new(catalog.member().clone(), policy);
     let naming = NamingService::new(catalog.clone());
     let scheduler = Arc::<Scheduler>::default();
     tokio::spawn(scheduler.clone().run());
-    NacosGrpcAdapter::new(catalog, Arc::new(config), access, naming, scheduler)
+    NacosGrpcAdapter::new(catalog, false, access, naming, scheduler)
 }
 
 async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
@@ -56,9 +56,7 @@ async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Pa
 
 fn caller(adapter: &NacosGrpcAdapter) -> orana_access::Caller {
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
-    adapter
-        .access
-        .anonymous(adapter.config.origin(orana_access::ProtocolKind::Nacos, peer, false))
+    adapter.access.anonymous(request::origin_without_port(peer))
 }
 
 /// A client with its connection.
@@ -466,11 +464,7 @@ async fn a_changed_configuration_is_pushed_with_the_key_of_the_client() {
 #[tokio::test]
 async fn every_kind_of_request_needs_a_user() {
     let dir = tempfile::tempdir().expect("a directory");
-    let config = ServerConfig {
-        anonymous: Some(Vec::new()),
-        ..ServerConfig::default()
-    };
-    let adapter = adapter_with(dir.path(), config).await;
+    let adapter = adapter_with(dir.path(), AccessPolicy::default()).await;
     let client = TestClient::connect(&adapter, 1).await;
     // Every kind in the source of the decoder, so that the walk includes a new one.
     let source = include_str!("../../../../../../shared/orana-wire/src/nacos/client_request.rs");

@@ -6,7 +6,6 @@ use axum::Router;
 use axum::response::Response;
 use axum::routing::{delete, get, post, put};
 use orana_catalog::{AttributePatch, Audience, ConfigId, ConfigPatch, Publication, StoredVersion};
-use orana_operations::Operations;
 use orana_wire::nacos::archive::ArchiveForm;
 use orana_wire::nacos::content_md5;
 use serde_json::{Value, json};
@@ -19,11 +18,12 @@ use super::{
 use crate::protocol::nacos::NacosAdapter;
 use crate::protocol::nacos::config::http_request::ConfigRequest;
 use crate::protocol::nacos::config::{ConfigError, format_of, remove, search};
+use crate::protocol::nacos::features::NacosFeatures;
 
-pub(super) fn routes(operations: &Arc<Operations>) -> Router<Arc<NacosAdapter>> {
-    let importer = operations.clone();
+pub(super) fn routes(features: &Arc<dyn NacosFeatures>) -> Router<Arc<NacosAdapter>> {
+    let importer = features.clone();
     let import = move |request: ConfigRequest| transfer::import(ApiVersion::V3, importer.clone(), request);
-    let cloner = operations.clone();
+    let cloner = features.clone();
     let clone = move |request: ConfigRequest| transfer::clone(ApiVersion::V3, cloner.clone(), request);
     Router::new()
         .route(

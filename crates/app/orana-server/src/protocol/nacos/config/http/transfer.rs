@@ -13,17 +13,17 @@ use orana_api::{MessageCode, ProblemCode};
 use orana_catalog::{ConfigId, StoredVersion};
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
-use orana_operations::{OperationError, Operations};
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{ApiVersion, requested_search};
-use crate::http::shorten;
+use crate::http::{ApiError, shorten};
 use crate::protocol::nacos::config::http_request::ConfigRequest;
 use crate::protocol::nacos::config::publication::{config_id, namespace};
 use crate::protocol::nacos::config::search::{self, ConfigSearch};
 use crate::protocol::nacos::config::{ConfigError, format_of};
+use crate::protocol::nacos::features::NacosFeatures;
 
 /// The codes of Nacos.
 const UNKNOWN_NAMESPACE: i64 = 100_001;
@@ -75,8 +75,8 @@ impl From<ConfigError> for TransferRejection {
     }
 }
 
-impl From<OperationError> for TransferRejection {
-    fn from(error: OperationError) -> TransferRejection {
+impl From<ApiError> for TransferRejection {
+    fn from(error: ApiError) -> TransferRejection {
         let status = error.code().status();
         let problem = error.into_problem();
         let code = match problem.cause.as_ref().map_or(MessageCode::Other, |cause| cause.code) {
@@ -172,26 +172,30 @@ fn policy(request: &ConfigRequest) -> Result<ConflictPolicy, ConfigError> {
 }
 
 /// The namespace that gets the configurations. Unlike a single publication, a transfer needs one that exists.
-async fn target_namespace(operations: &Operations, request: &ConfigRequest) -> Result<String, TransferRejection> {
+async fn target_namespace(
+    features: &Arc<dyn NacosFeatures>,
+    request: &ConfigRequest,
+) -> Result<String, TransferRejection> {
     let target = namespace(request.text(&["namespace", "tenant", "namespaceId"])).to_owned();
-    let named = std::slice::from_ref(&target);
-    operations.prepare_request(true).await?;
-    operations.check_namespaces(&request.caller, named, &[]).await?;
+    features.check_namespace(&request.caller, &target).await?;
     Ok(target)
 }
 
-fn is_aborted(outcome: &Result<TransferPlan, OperationError>) -> bool {
+fn is_aborted(outcome: &Result<TransferPlan, ApiError>) -> bool {
     outcome
         .as_ref()
         .is_err_and(|error| error.code() == ProblemCode::Conflict)
 }
 
-pub(super) async fn import(version: ApiVersion, operations: Arc<Operations>, request: ConfigRequest) -> Response {
-    let outcome = Box::pin(import_file(&operations, &request)).await;
+pub(super) async fn import(version: ApiVersion, features: Arc<dyn NacosFeatures>, request: ConfigRequest) -> Response {
+    let outcome = Box::pin(import_file(&features, &request)).await;
     respond(version, &request, outcome)
 }
 
-async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> Result<TransferPlan, TransferRejection> {
+async fn import_file(
+    features: &Arc<dyn NacosFeatures>,
+    request: &ConfigRequest,
+) -> Result<TransferPlan, TransferRejection> {
     if request.parameters.upload.is_empty() {
         return Err(TransferRejection::new(
             EMPTY_FILE,
@@ -199,35 +203,35 @@ async fn import_file(operations: &Arc<Operations>, request: &ConfigRequest) -> R
         ));
     }
     let mut import = ImportConfigs {
-        namespace: target_namespace(operations, request).await?,
+        namespace: target_namespace(features, request).await?,
         archive: Some(BASE64_STANDARD.encode(&request.parameters.upload)),
         policy: policy(request)?,
         dry_run: true,
         ..ImportConfigs::default()
     };
     // A Nacos response has no place for a warning, and such content would hide a working config from its clients.
-    let plan = operations.import_configs(&request.caller, import.clone()).await?;
+    let plan = features.import_configs(&request.caller, import.clone()).await?;
     let warnings = plan.change.validation_warnings;
     if let Some(warning) = warnings.iter().find(|warning| warning.code == MessageCode::NotUtf8) {
         return Err(ConfigError::Invalid(format!("nothing was imported: {warning}")).into());
     }
     import.dry_run = false;
-    let outcome = operations.import_configs(&request.caller, import.clone()).await;
+    let outcome = features.import_configs(&request.caller, import.clone()).await;
     if import.policy != ConflictPolicy::Abort || !is_aborted(&outcome) {
         return Ok(outcome?);
     }
     // The answer names the conflicts.
     import.dry_run = true;
-    Ok(operations.import_configs(&request.caller, import).await?)
+    Ok(features.import_configs(&request.caller, import).await?)
 }
 
-pub(super) async fn clone(version: ApiVersion, operations: Arc<Operations>, request: ConfigRequest) -> Response {
-    let outcome = Box::pin(clone_selected(&operations, &request)).await;
+pub(super) async fn clone(version: ApiVersion, features: Arc<dyn NacosFeatures>, request: ConfigRequest) -> Response {
+    let outcome = Box::pin(clone_selected(&features, &request)).await;
     respond(version, &request, outcome)
 }
 
 async fn clone_selected(
-    operations: &Arc<Operations>,
+    features: &Arc<dyn NacosFeatures>,
     request: &ConfigRequest,
 ) -> Result<TransferPlan, TransferRejection> {
     let items: Vec<CloneItem> = serde_json::from_slice(&request.parameters.upload).map_err(|error| {
@@ -236,7 +240,7 @@ async fn clone_selected(
             &format!("expected a JSON list of configurations: {error}"),
         )
     })?;
-    let to = target_namespace(operations, request).await?;
+    let to = target_namespace(features, request).await?;
     let all = search::list(request.catalog(), &request.caller, None).await?;
     let by_number = all
         .into_iter()
@@ -245,12 +249,12 @@ async fn clone_selected(
         policy: policy(request)?,
         ..to_clone_request(&items, &by_number.collect(), to)?
     };
-    let outcome = operations.clone_configs(&request.caller, clone.clone()).await;
+    let outcome = features.clone_configs(&request.caller, clone.clone()).await;
     if clone.policy != ConflictPolicy::Abort || !is_aborted(&outcome) {
         return Ok(outcome?);
     }
     clone.dry_run = true;
-    Ok(operations.clone_configs(&request.caller, clone).await?)
+    Ok(features.clone_configs(&request.caller, clone).await?)
 }
 
 fn to_clone_request(

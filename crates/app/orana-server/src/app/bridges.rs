@@ -1,0 +1,48 @@
+//! Implements the traits through which protocol adapters use features. Neither side depends on the other.
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::monitor::PrometheusTargetList;
+use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
+use orana_core::BoxFuture;
+use orana_operations::Operations;
+
+use crate::http::ApiError;
+use crate::protocol::nacos::NacosFeatures;
+
+pub(super) struct Bridges(pub(super) Arc<Operations>);
+
+impl NacosFeatures for Bridges {
+    fn check_namespace<'a>(&'a self, caller: &'a Caller, namespace: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+        Box::pin(async move {
+            self.0.prepare_request(true).await?;
+            Ok(self.0.check_namespaces(caller, &[namespace.to_owned()], &[]).await?)
+        })
+    }
+
+    fn import_configs<'a>(
+        &'a self,
+        caller: &'a Caller,
+        request: ImportConfigs,
+    ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
+        Box::pin(async move { Ok(self.0.import_configs(caller, request).await?) })
+    }
+
+    fn clone_configs<'a>(
+        &'a self,
+        caller: &'a Caller,
+        request: CloneConfigs,
+    ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
+        Box::pin(async move { Ok(self.0.clone_configs(caller, request).await?) })
+    }
+
+    fn prometheus_targets<'a>(
+        &'a self,
+        caller: &'a Caller,
+        namespace: Option<String>,
+        service: Option<String>,
+    ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
+        Box::pin(async move { Ok(self.0.nacos_prometheus_targets(caller, namespace, service).await?) })
+    }
+}

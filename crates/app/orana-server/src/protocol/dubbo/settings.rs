@@ -1,0 +1,18 @@
+//! The settings of the `dubbo://` registry port.
+
+use std::time::Duration;
+
+use crate::admission::TransportSettings;
+
+/// Each field is the server setting of that name, with the prefix `dubbo-`.
+#[derive(Clone, Debug)]
+pub struct DubboSettings {
+    /// The limits of all client ports, including the session timeout.
+    pub transport: TransportSettings,
+    /// How long registrations remain after their connection has closed.
+    pub grace: Duration,
+    /// The maximum number of URLs that one connection may register.
+    pub max_registrations: usize,
+    /// The maximum number of subscriptions of one connection.
+    pub max_callbacks: usize,
+}
