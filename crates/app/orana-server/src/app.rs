@@ -33,6 +33,9 @@ use orana_api::status::PortStatus;
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberFailure, MemberHandle, StartError, StartProgress};
 use orana_tls::TlsError;
+use orana_transport::admission::{Admission, ClientListener, HostCapacity, RpcSupervisor};
+use orana_transport::http;
+use orana_transport::member_addresses::{AdvertisedPort, announce_address};
 use tokio::sync::watch;
 
 use self::adapters::Adapters;
@@ -41,10 +44,7 @@ use self::http_port::HttpPort;
 use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
-use crate::admission::{Admission, ClientListener, HostCapacity, RpcSupervisor};
 use crate::config::{ServerConfig, TlsMode, memory};
-use crate::http;
-use crate::member_addresses::{AdvertisedPort, announce_address};
 use crate::protocol::{dubbo, nacos, zookeeper};
 
 pub use self::development::has_accounts;

@@ -20,14 +20,14 @@ use std::time::Duration;
 use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind, SsoSettings};
 use orana_core::Secret;
 use orana_tls::ClientAuthentication;
+use orana_transport::admission::{TransportSettings, is_loopback};
+use orana_transport::http::DEFAULT_NACOS_CONTEXT_PATH;
+use orana_transport::units::format_duration;
 use tracing::level_filters::LevelFilter;
 
 use self::key::SettingField;
-use crate::admission::{TransportSettings, is_loopback};
-use crate::http::DEFAULT_NACOS_CONTEXT_PATH;
 use crate::protocol::dubbo::DubboSettings;
 use crate::protocol::zookeeper::{FourLetterWords, ZooKeeperSettings};
-use crate::units::format_duration;
 
 pub use self::error::ServerConfigError;
 pub use self::key::{KEYS, SettingKey};

@@ -3,21 +3,14 @@
 //! This crate knows the protocols and uses a cluster member through [`orana_member`]. It does not know how
 //! the member stores or orders data.
 
-mod admission;
 mod app;
 pub mod config;
 mod config_directory;
-// All input of these modules comes from the network, so they must not panic.
-mod http;
-mod member_addresses;
-mod peer_transport;
+// All input of this module comes from the network, so it must not panic.
 #[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
 #[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
 pub mod protocol;
 mod scheduled_backup;
-mod scheduler;
-mod traffic;
-mod units;
 pub mod zookeeper_data;
 
 pub use app::{ReadyReport, ServerError, has_accounts, run};

@@ -4,6 +4,5 @@
 pub(crate) mod api;
 pub mod dubbo;
 pub(crate) mod eureka;
-mod gzip;
 pub(crate) mod nacos;
 pub mod zookeeper;

@@ -22,11 +22,12 @@ use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
+use orana_transport::{ApiError, ApiResult};
 
 use self::bindings::{BindingChange, describe_bindings, describe_role};
+use crate::Operations;
 use crate::operations::record_change;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 const MIN_PASSWORD_CHARS: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1024;
@@ -55,10 +56,10 @@ fn new_login(user: &Account, session_token: String) -> Login {
     }
 }
 
-fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
+fn new_account(kind: AccountKind, name: &str) -> ApiResult<Account> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte);
     if name.is_empty() || name.len() > MAX_NAME_BYTES || name.starts_with('.') || !name.bytes().all(is_plain) {
-        return Err(OperationError::invalid(
+        return Err(ApiError::invalid(
             "name",
             message!(InvalidAccountName, "expected at most 64 letters, digits and `._-@`"),
         ));
@@ -67,19 +68,19 @@ fn new_account(kind: AccountKind, name: &str) -> OperationResult<Account> {
 }
 
 /// An application may keep a short password from the registry that Orana replaces. A person may not.
-fn check_password_strength(user: &Account) -> OperationResult<()> {
+fn check_password_strength(user: &Account) -> ApiResult<()> {
     if user.has_short_password && !matches!(user.role(), Some(Role::Reader | Role::Client)) {
         return Err(invalid_password());
     }
     Ok(())
 }
 
-fn invalid_password() -> OperationError {
+fn invalid_password() -> ApiError {
     let reason = message!(
         InvalidPassword,
         "expected at least 8 characters and at most 1,024 bytes"
     );
-    OperationError::invalid("password", reason)
+    ApiError::invalid("password", reason)
 }
 
 fn audited(name: &str, bindings: &[RoleBinding]) -> AuditedAccount {
@@ -92,7 +93,7 @@ fn audited(name: &str, bindings: &[RoleBinding]) -> AuditedAccount {
 
 impl Operations {
     /// Lists the local users, and then those of single sign-on.
-    pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> OperationResult<UserList> {
+    pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> ApiResult<UserList> {
         let search = request.q.clone();
         let users = self.blocking(move |operations| {
             let kinds = [AccountKind::User, AccountKind::External].into_iter();
@@ -109,12 +110,12 @@ impl Operations {
     }
 
     /// Creates a user.
-    pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> OperationResult<User> {
+    pub async fn add_user(self: &Arc<Self>, caller: &Caller, request: AddUser) -> ApiResult<User> {
         let mut user = new_account(AccountKind::User, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut user)?;
         user.by_certificate = request.by_certificate.unwrap_or_default();
         if user.by_certificate && request.password.is_empty() && request.digest_md5 != Some(true) {
-            user.lock_password(wall_time()).map_err(OperationError::internal)?;
+            user.lock_password(wall_time()).map_err(ApiError::internal)?;
         } else {
             (user, _) = self.set_password(user, request.password, request.digest_md5).await?;
         }
@@ -124,9 +125,9 @@ impl Operations {
     }
 
     /// Changes a user.
-    pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> OperationResult<User> {
+    pub async fn change_user(self: &Arc<Self>, caller: &Caller, request: ChangeUser) -> ApiResult<User> {
         if AccountKind::of_user(&request.name) == AccountKind::External {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 SsoUserUnchangeable,
                 "a single sign-on user has the roles of their groups; change those with `orana group update`"
             )));
@@ -137,7 +138,7 @@ impl Operations {
         if let Some(password) = request.password {
             (user, _) = self.set_password(user, password, request.digest_md5).await?;
         } else if request.digest_md5.is_some_and(|wanted| wanted != user.has_digest_md5()) {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "digest_md5",
                 message!(DigestNeedsPassword, "a change needs the password"),
             ));
@@ -155,14 +156,14 @@ impl Operations {
     }
 
     /// Changes the password of the caller, and starts a new session.
-    pub async fn change_password(self: &Arc<Self>, caller: &Caller, request: ChangePassword) -> OperationResult<Login> {
+    pub async fn change_password(self: &Arc<Self>, caller: &Caller, request: ChangePassword) -> ApiResult<Login> {
         let own = caller.account().filter(|account| account.kind == AccountKind::User);
         let own =
             own.ok_or_else(|| AccessDenied::Forbidden("only a local user has a password here; log in as one".into()))?;
         // A stolen session must not be enough to take over the account.
         let credentials = Credentials::Password(own.name.clone(), request.current);
         let wrong = || {
-            OperationError::invalid(
+            ApiError::invalid(
                 "current",
                 message!(WrongPresentPassword, "the current password is incorrect"),
             )
@@ -180,7 +181,7 @@ impl Operations {
     }
 
     /// Removes a user. For a single sign-on user, this ends all sessions but does not prevent another login.
-    pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> OperationResult<User> {
+    pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> ApiResult<User> {
         let user = self.stored_account(AccountKind::of_user(&request.name), &request.name)?;
         let removals = self.member.read(|state| user.remove(state));
         self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, removals)
@@ -189,9 +190,9 @@ impl Operations {
     }
 
     /// Creates an administrator with the setup secret, and logs in.
-    pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> OperationResult<Login> {
+    pub async fn set_up(self: &Arc<Self>, caller: &Caller, request: SetUp) -> ApiResult<Login> {
         self.check_accounts_enabled()?;
-        let reject = |denial| OperationError::from(caller.reject("set up", "", denial));
+        let reject = |denial| ApiError::from(caller.reject("set up", "", denial));
         let wrong_secret = || {
             let reason = "the setup secret is wrong, used or too old; `orana user reset` on the server host \
                           makes a new one";
@@ -222,7 +223,7 @@ impl Operations {
     }
 
     /// Describes the caller, and extends its session.
-    pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> OperationResult<Session> {
+    pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> ApiResult<Session> {
         let session = self.verify_session_token(caller, request.session_token.as_ref());
         let rejection = caller.role().and(self.member.check_writable().err());
         Ok(Session {
@@ -239,7 +240,7 @@ impl Operations {
     }
 
     /// Starts a session.
-    pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> OperationResult<Login> {
+    pub async fn log_in(self: &Arc<Self>, caller: &Caller, request: LogIn) -> ApiResult<Login> {
         self.check_accounts_enabled()?;
         if let Some(name) = self.access.ldap_name(&request.name, request.password.expose()) {
             let login = self
@@ -260,7 +261,7 @@ impl Operations {
     }
 
     /// Ends a session on all members.
-    pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> OperationResult<ClosedSession> {
+    pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> ApiResult<ClosedSession> {
         // Each round is lost only to another logout of the same account.
         while let Some((session_token, account)) = self.verify_session_token(caller, request.session_token.as_ref()) {
             let write = self.member.read(|state| session_token.end(&account, state))?;
@@ -280,7 +281,7 @@ impl Operations {
     /// # Errors
     /// If the password is too short or too long, if the name belongs to a user with another role, or if the member
     /// cannot write.
-    pub async fn create_first_administrator(&self, name: &str, password: Secret) -> OperationResult<()> {
+    pub async fn create_first_administrator(&self, name: &str, password: Secret) -> ApiResult<()> {
         let mut user = new_account(AccountKind::User, name)?;
         user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, _) = self.set_password(user, password, None).await?;
@@ -341,11 +342,10 @@ impl Operations {
         accounts
     }
 
-    fn stored_account(&self, kind: AccountKind, name: &str) -> OperationResult<Account> {
+    fn stored_account(&self, kind: AccountKind, name: &str) -> ApiResult<Account> {
         let account = self.member.read(|state| Account::read(state, kind, name));
-        account.ok_or_else(|| {
-            OperationError::not_found(message!(UnknownAccount, "there is no account `{name}`", name = name))
-        })
+        account
+            .ok_or_else(|| ApiError::not_found(message!(UnknownAccount, "there is no account `{name}`", name = name)))
     }
 
     async fn set_password(
@@ -353,7 +353,7 @@ impl Operations {
         mut user: Account,
         password: Secret,
         digest_md5: Option<bool>,
-    ) -> OperationResult<(Account, SessionKey)> {
+    ) -> ApiResult<(Account, SessionKey)> {
         if !(1..=MAX_PASSWORD_BYTES).contains(&password.expose().len()) {
             return Err(invalid_password());
         }
@@ -361,7 +361,7 @@ impl Operations {
         check_password_strength(&user)?;
         let digest_md5 = digest_md5.unwrap_or(user.has_digest_md5());
         let changed = self.access.set_password(user, password, digest_md5).await;
-        changed.map_err(OperationError::internal)
+        changed.map_err(ApiError::internal)
     }
 
     /// Saves or removes an account, unless that would leave no administrator.
@@ -372,7 +372,7 @@ impl Operations {
         reason: Option<String>,
         account: &Account,
         writes: Vec<RecordWrite>,
-    ) -> OperationResult<()> {
+    ) -> ApiResult<()> {
         self.check_accounts_enabled()?;
         let name = &account.name;
         let is_administrator = |account: &Account| account.role() == Some(Role::Admin);
@@ -380,7 +380,7 @@ impl Operations {
         let administrators = self.access.users().into_iter().filter(is_administrator);
         let is_last = account.kind == AccountKind::User && administrators.map(|user| user.name).eq([name.as_str()]);
         if is_last && !stays_administrator {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 LastAdministrator,
                 "`{name}` is the last administrator; create another one first",
                 name = name
@@ -397,10 +397,10 @@ impl Operations {
         note: AuditNote,
         name: &str,
         writes: Vec<RecordWrite>,
-    ) -> OperationResult<()> {
+    ) -> ApiResult<()> {
         match self.commit(caller, note, record_change(writes)).await? {
             Ok(_) => Ok(()),
-            Err(RejectionReason::BadVersion) => Err(OperationError::conflict(message!(
+            Err(RejectionReason::BadVersion) => Err(ApiError::conflict(message!(
                 AccountExists,
                 "`{name}` already exists, or has just been changed",
                 name = name

@@ -12,11 +12,12 @@ use orana_core::audit::{AuditEvent, RoutingChange, RoutingChangeKind};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
+use orana_transport::ApiResult;
 
+use crate::Operations;
 use crate::governance::ChangedLines;
 use crate::limits::wait_for_turn;
 use crate::search_words::SearchWords;
-use crate::{OperationResult, Operations};
 
 /// After this time, a search no longer looks at the changed lines.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_secs(3);
@@ -249,13 +250,13 @@ impl AuditQuery {
 
 impl Operations {
     /// Lists changes and rejections.
-    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> OperationResult<AuditLog> {
+    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> ApiResult<AuditLog> {
         self.audit_page(caller, request, |_| true).await
     }
 
     /// The entries that follow the revision `after`.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> OperationResult<AuditStreamPage> {
+    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> ApiResult<AuditStreamPage> {
         let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
@@ -273,7 +274,7 @@ impl Operations {
     }
 
     /// Lists the changes of rules and configurations.
-    pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> OperationResult<ChangeList> {
+    pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> ApiResult<ChangeList> {
         let ListChanges {
             q,
             lines,
@@ -313,7 +314,7 @@ impl Operations {
         caller: &Caller,
         request: ListAudit,
         is_wanted: fn(&AuditEntry) -> bool,
-    ) -> OperationResult<AuditLog> {
+    ) -> ApiResult<AuditLog> {
         let size = self.pages(&request).size()?;
         let now = wall_time();
         let query = AuditQuery {

@@ -26,16 +26,18 @@ use std::time::Instant;
 use orana_access::Caller;
 use orana_api::clients::{ClientList, ListClients};
 use orana_catalog::{ClientScope, Snapshot};
+use orana_transport::ApiResult;
+
+use crate::Operations;
+use crate::search_words::SearchWords;
 
 pub(crate) use self::near_match::is_config_of;
 pub(crate) use self::survey::{ClientSurvey, RevisionClock, SurveyCache};
 pub(crate) use self::table::{ClientTable, KnownClient};
-use crate::search_words::SearchWords;
-use crate::{OperationResult, Operations};
 
 impl Operations {
     /// Lists the clients of all members. A caller with scopes gets those that use something within them.
-    pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> OperationResult<ClientList> {
+    pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> ApiResult<ClientList> {
         let pages = self.pages(&request);
         self.with_clients(caller, ClientScope::All, move |table, _, _| {
             let namespace = request.namespace.as_deref();
@@ -67,8 +69,8 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         scope: ClientScope,
-        work: impl FnOnce(ClientTable, &Snapshot, &Caller) -> OperationResult<T> + Send + 'static,
-    ) -> OperationResult<T> {
+        work: impl FnOnce(ClientTable, &Snapshot, &Caller) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         // The snapshot is older than the reports, so a client that was current counts as current.
         let snapshot = self.catalog.view(caller).await?;
         let settled_revision = self.revision_clock.settled(Instant::now());

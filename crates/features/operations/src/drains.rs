@@ -35,16 +35,18 @@ use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
 use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_transport::{ApiError, ApiResult};
 
+use crate::Operations;
 use crate::governance::dry_run::{self, DRY_RUN_TIME};
 use crate::operations::record_change;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 use forecast::DrainForecast;
-pub(crate) use forecast::proven_providers;
 use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
+
+pub(crate) use forecast::proven_providers;
 
 pub(crate) use followers::{FollowerContacts, FollowersQuery};
 pub(crate) use process_exit::Deregistrations;
@@ -82,14 +84,14 @@ pub(crate) fn drain_id(record_name: &str) -> DrainId {
 }
 
 /// Audits a rejection, except that of an unknown address, and returns it.
-fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> OperationError {
+fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> ApiError {
     let detail = rejection.explain(address);
     let audit = || {
         let denial = AccessDenied::Forbidden(detail.text.clone());
         caller.reject_with(denial, || AuditEvent::DrainDenied(drain_id(address)))
     };
     match rejection {
-        DrainRejection::NoInstance => OperationError::not_found(detail),
+        DrainRejection::NoInstance => ApiError::not_found(detail),
         DrainRejection::BeyondScopes | DrainRejection::OutlivesProcess => audit().into(),
         DrainRejection::LastInstance(services) => {
             audit();
@@ -105,7 +107,7 @@ fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> Operatio
 impl Operations {
     /// Lists the drained addresses.
     #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
-    pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> OperationResult<DrainList> {
+    pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> ApiResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
         let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
         drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
@@ -117,7 +119,7 @@ impl Operations {
     }
 
     /// Takes an address out of all lists.
-    pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> OperationResult<DrainStatus> {
+    pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> ApiResult<DrainStatus> {
         let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?.unconfined();
         let target = self.confine_to_namespace(caller, target).await?;
         self.drain(caller, &target, &request).await
@@ -126,7 +128,7 @@ impl Operations {
     /// A drain hides every instance that registers at its address later. An account that is limited to some namespaces
     /// therefore drains in only one of them, and instances at that address in the others do not concern it.
     #[expect(clippy::disallowed_methods, reason = "`is_own_instance` filters by caller")]
-    async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> OperationResult<DrainTarget> {
+    async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> ApiResult<DrainTarget> {
         if target.namespace.is_some() || caller.may_write_in("*") {
             return Ok(target);
         }
@@ -147,7 +149,7 @@ impl Operations {
                 namespace: namespaces.pop_first(),
                 ..target
             }),
-            _ => Err(OperationError::invalid(
+            _ => Err(ApiError::invalid(
                 "namespace",
                 message!(
                     DrainNeedsNamespace,
@@ -165,7 +167,7 @@ impl Operations {
         caller: &Caller,
         target: &DrainTarget,
         request: &StartDrain,
-    ) -> OperationResult<DrainStatus> {
+    ) -> ApiResult<DrainStatus> {
         // A deployment may have just seen the replacement at another member.
         self.catalog.catch_up().await?;
         let recent_directories = self.recent_directories(caller, target).await?;
@@ -207,7 +209,7 @@ impl Operations {
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> OperationResult<DrainStatus> {
+    pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> ApiResult<DrainStatus> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let address = self.find_drain(caller, &target).await?;
         let TimeSpan(wait) = request.wait.unwrap_or_default();
@@ -227,7 +229,7 @@ impl Operations {
 
     /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
     #[expect(clippy::disallowed_methods, reason = "`find` filters by caller")]
-    async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> OperationResult<String> {
+    async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> ApiResult<String> {
         if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
             return Ok(id);
         }
@@ -237,7 +239,7 @@ impl Operations {
 
     /// Lists a drained address again.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> OperationResult<EndedDrain> {
+    pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> ApiResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let snapshot = self.catalog.unrestricted_view().await?;
         let address = target.find(snapshot.state(), caller)?;
@@ -272,7 +274,7 @@ impl Operations {
         snapshot: &Snapshot,
         address: &Address<'_>,
         namespace: Option<&str>,
-    ) -> OperationResult<Vec<DrainStatus>> {
+    ) -> ApiResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
         for drain in DrainRecord::visible_to(snapshot.state(), caller).drains {
             let drained = Address::parse(&drain.address);
@@ -300,7 +302,7 @@ impl Operations {
         target: &DrainTarget,
         request: &StartDrain,
         recent_directories: &[ServiceDirectory],
-    ) -> OperationResult<DrainRecord> {
+    ) -> ApiResult<DrainRecord> {
         // Errors name what the request has named.
         let address = target.unconfined().id();
         let is_foreign = target.instances(snapshot).is_empty() && !target.unconfined().instances(snapshot).is_empty();
@@ -336,7 +338,7 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         targets: Vec<DrainTarget>,
-    ) -> OperationResult<DrainForecast> {
+    ) -> ApiResult<DrainForecast> {
         let mut links = self.describe_links().await?;
         links.retain(|link| link.state == LinkState::Following);
         let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
@@ -350,7 +352,7 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         forecast: &DrainForecast,
-    ) -> OperationResult<Vec<String>> {
+    ) -> ApiResult<Vec<String>> {
         let book = self.rule_index(snapshot).await?;
         let with_rules: Vec<_> = forecast
             .services

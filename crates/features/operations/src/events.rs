@@ -19,9 +19,10 @@ use orana_core::percent;
 use orana_member::wall_time;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
+use orana_transport::ApiResult;
 
+use crate::Operations;
 use crate::fair_share::truncate_fairly;
-use crate::{OperationResult, Operations};
 
 pub(crate) use deliveries::{DeliveriesQuery, DeliveryLog};
 pub(crate) use member_log::{MemberEventsQuery, MemberLog, Standing};
@@ -134,7 +135,7 @@ fn hide_drain_author(entry: &mut StoredEvent<String>, viewer: &str) {
 
 impl Operations {
     /// Lists the newest entries of the event log.
-    pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> OperationResult<EventList> {
+    pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> ApiResult<EventList> {
         let pages = self.pages(&request);
         let now = wall_time();
         let subject = request.subject.as_deref().unwrap_or_default();

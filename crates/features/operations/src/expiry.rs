@@ -11,12 +11,13 @@ use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
+use orana_transport::{ApiError, ApiResult};
 
+use crate::Operations;
 use crate::drains::{DrainRecord, drain_id, end_of_drain};
 use crate::governance::drafts;
 use crate::governance::undo::plan_undo;
 use crate::operations::record_change;
-use crate::{OperationError, OperationResult, Operations};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const ROUNDS_PER_MINUTE: u64 = 120;
@@ -104,7 +105,7 @@ impl Operations {
         }
     }
 
-    async fn end_changes(&self, drains: &[DrainRecord], now: Timestamp) -> OperationResult<()> {
+    async fn end_changes(&self, drains: &[DrainRecord], now: Timestamp) -> ApiResult<()> {
         for drain in drains {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
@@ -127,7 +128,7 @@ impl Operations {
         Ok(())
     }
 
-    async fn revert(&self, timer: &Timer) -> OperationResult<()> {
+    async fn revert(&self, timer: &Timer) -> ApiResult<()> {
         let mut plan = ConfigPlan::default();
         let (event, account) = {
             let state = self.member.clone_state();
@@ -155,7 +156,7 @@ impl Operations {
     }
 
     /// Removes the timer, with the reason in the audit log.
-    async fn give_up_revert(&self, timer: Timer, error: &OperationError) -> OperationResult<()> {
+    async fn give_up_revert(&self, timer: Timer, error: &ApiError) -> ApiResult<()> {
         let id = timer.created.0;
         tracing::warn!(change = id, reason = %error, "a temporary change was not reverted");
         let mut change = record_change([timer.removal]);

@@ -19,11 +19,12 @@ use orana_core::{Category, NamespaceId, ServiceKey, percent};
 use orana_state::audit::AuditNote;
 use orana_state::gate::{GatePolicy, GateProbe, HoldReason, WHOLE_NAMESPACE};
 use orana_state::{Area, Record, ServiceDirectory, path};
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::ServiceName;
 
+use crate::Operations;
 use crate::health_endpoint::EndpointOverrides;
-use crate::inventory::{ServiceRef, may_read_details, parse_namespace};
-use crate::{OperationError, OperationResult, Operations};
+use crate::inventory::{ServiceRef, may_read_details};
 
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_WAIT: Duration = Duration::from_mins(5);
@@ -41,7 +42,7 @@ struct GateSubject {
 }
 
 impl GateSubject {
-    fn parse(namespace: &str, service: Option<&str>) -> OperationResult<GateSubject> {
+    fn parse(namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
         let namespace = parse_namespace("namespace", namespace)?;
         let Some(service) = service else {
             return Ok(GateSubject {
@@ -51,10 +52,10 @@ impl GateSubject {
         };
         let parts = ServiceIdParts::of(service);
         if parts.name.is_empty() || service.len() > MAX_NAME_BYTES {
-            return Err(OperationError::field("service", "expected the name of a service"));
+            return Err(ApiError::field("service", "expected the name of a service"));
         }
         if parts.namespace.is_some_and(|other| other != &*namespace) {
-            return Err(OperationError::field("service", "it names another namespace"));
+            return Err(ApiError::field("service", "it names another namespace"));
         }
         let name = match parts.name.split_once(':') {
             Some((interface, _)) => ServiceName::new(Category::Providers, interface, None, None).to_string(),
@@ -70,12 +71,7 @@ impl GateSubject {
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    fn resolve(
-        snapshot: &Snapshot,
-        caller: &Caller,
-        namespace: &str,
-        service: Option<&str>,
-    ) -> OperationResult<GateSubject> {
+    fn resolve(snapshot: &Snapshot, caller: &Caller, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
         let has_gate =
             subject.is_visible(caller) && snapshot.state().record(Area::ReadinessGates, &subject.key()).is_some();
@@ -89,7 +85,7 @@ impl GateSubject {
         }
         let directories = BTreeSet::from_iter(found.iter().map(|service| service.id.directory()));
         if directories.len() > 1 {
-            return Err(OperationError::field(
+            return Err(ApiError::field(
                 "service",
                 "it exists in several groups; use `NAME@GROUP`",
             ));
@@ -154,8 +150,8 @@ impl GateSubject {
     }
 }
 
-fn to_policy(settings: GateSettings) -> OperationResult<GatePolicy> {
-    let invalid = |field: &str, reason: &str| Err(OperationError::field(&format!("settings.{field}"), reason));
+fn to_policy(settings: GateSettings) -> ApiResult<GatePolicy> {
+    let invalid = |field: &str, reason: &str| Err(ApiError::field(&format!("settings.{field}"), reason));
     let overrides = EndpointOverrides {
         port: settings.port,
         path: settings.path.as_deref(),
@@ -227,7 +223,7 @@ fn held_instances(snapshot: &Snapshot, caller: &Caller) -> BTreeMap<[String; 2],
 impl Operations {
     /// Lists the readiness gates, and the instances that they hold.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> OperationResult<GateList> {
+    pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> ApiResult<GateList> {
         let snapshot = self.catalog.view(caller).await?;
         let state = snapshot.state();
         let mut held = held_instances(&snapshot, caller);
@@ -257,7 +253,7 @@ impl Operations {
     }
 
     /// Sets the readiness gate of a service or a namespace.
-    pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> OperationResult<GateResult> {
+    pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> ApiResult<GateResult> {
         let snapshot = self.catalog.view(caller).await?;
         let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
@@ -272,7 +268,7 @@ impl Operations {
 
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
     #[expect(clippy::disallowed_methods, reason = "`check_right_to_gate` comes first")]
-    pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> OperationResult<Written> {
+    pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> ApiResult<Written> {
         let snapshot = self.catalog.view(caller).await?;
         let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
@@ -280,7 +276,7 @@ impl Operations {
             .member
             .read(|state| state.record(Area::ReadinessGates, &subject.key()).is_none())
         {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 GateNotSet,
                 "`{subject}` has no readiness gate of its own",
                 subject = subject.service_name().unwrap_or_else(|| subject.namespace.to_string())
@@ -291,7 +287,7 @@ impl Operations {
     }
 
     /// A gate takes instances out of the lists, as a setting does.
-    fn check_right_to_gate(&self, caller: &Caller, subject: &GateSubject) -> OperationResult<()> {
+    fn check_right_to_gate(&self, caller: &Caller, subject: &GateSubject) -> ApiResult<()> {
         match &subject.directory {
             Some(directory) => self
                 .catalog

@@ -5,10 +5,9 @@
 use http::Uri;
 use orana_catalog::{HttpProbe, Instance};
 use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
+use orana_transport::{ApiError, ApiResult};
 use orana_wire::eureka::decode_instance;
 use orana_wire::spring::ManagementMetadata;
-
-use crate::{OperationError, OperationResult};
 
 const MAX_PATH_BYTES: usize = 256;
 
@@ -21,16 +20,16 @@ pub(crate) struct EndpointOverrides<'a> {
 
 impl EndpointOverrides<'_> {
     /// `fields` are the names of the port and the path in the request.
-    pub(crate) fn validate(self, fields: [&str; 2]) -> OperationResult<()> {
+    pub(crate) fn validate(self, fields: [&str; 2]) -> ApiResult<()> {
         let [port_field, path_field] = fields;
         if self.port == Some(0) {
-            return Err(OperationError::field(port_field, "expected a port from 1 to 65535"));
+            return Err(ApiError::field(port_field, "expected a port from 1 to 65535"));
         }
         let is_valid =
             |path: &str| path.starts_with('/') && path.len() <= MAX_PATH_BYTES && path.parse::<Uri>().is_ok();
         if !self.path.is_none_or(is_valid) {
             let expected = format!("expected a path such as `/actuator/health`, of at most {MAX_PATH_BYTES} bytes");
-            return Err(OperationError::field(path_field, expected));
+            return Err(ApiError::field(path_field, expected));
         }
         Ok(())
     }

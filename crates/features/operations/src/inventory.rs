@@ -32,7 +32,6 @@ pub(crate) use addresses::{parse_address, runs_at};
 pub(crate) use cautions::hidden_application_caution;
 pub(crate) use health_cache::HealthCache;
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, services_in};
-pub use namespaces::parse_namespace;
 pub(crate) use namespaces::{check_label, check_not_stray};
 pub use problem_report::{ServiceGauges, ServiceMetrics};
 pub(crate) use processes::{describe_health, describe_protocol_kind};

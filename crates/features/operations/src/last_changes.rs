@@ -16,9 +16,10 @@ use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
 use orana_state::{
     AccountId, Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, Zxid, is_service_directory, path,
 };
+use orana_transport::ApiResult;
 
+use crate::Operations;
 use crate::inventory::{ServiceRef, may_read_details};
-use crate::{OperationResult, Operations};
 
 const SLOTS: usize = 1 << 15;
 /// Operators write these records, and any page can show them. Accounts are not among them, because the use of a
@@ -202,7 +203,7 @@ impl Operations {
     ///
     /// # Errors
     /// If the server stops.
-    pub async fn change_filter(&self, caller: &Caller, subject: &ChangeSubject) -> OperationResult<ChangeFilter> {
+    pub async fn change_filter(&self, caller: &Caller, subject: &ChangeSubject) -> ApiResult<ChangeFilter> {
         let snapshot = self.catalog.view(caller).await?;
         let mut filter = ChangeFilter::default();
         filter.add(ChangeKey::Settings);

@@ -18,7 +18,6 @@ mod accounts;
 mod audit;
 mod clients;
 mod drains;
-mod error;
 mod events;
 mod expiry;
 mod fair_share;
@@ -47,9 +46,8 @@ mod tree;
 mod webhooks;
 
 pub use audit::AuditStreamPage;
-pub use error::{OperationError, OperationResult, shorten};
 pub use governance::ConfigPreload;
-pub use inventory::{ServiceGauges, ServiceMetrics, parse_namespace};
+pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use members::{describe_member_role, describe_state_check};
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -1,8 +1,7 @@
 //! Limits how many operations of each kind run concurrently. Accounts take turns, so none can keep the others waiting.
 
 use orana_access::{Caller, FairQueue, JobPermit};
-
-use crate::{OperationError, OperationResult};
+use orana_transport::{ApiError, ApiResult};
 
 /// The queues of one server, each with one lane per [`Caller::name`].
 pub(crate) struct OperationLimits {
@@ -31,7 +30,7 @@ impl Default for OperationLimits {
 }
 
 /// Waits until an operation of this caller may run.
-pub(crate) async fn wait_for_turn(queue: &FairQueue, caller: &Caller) -> OperationResult<JobPermit> {
+pub(crate) async fn wait_for_turn(queue: &FairQueue, caller: &Caller) -> ApiResult<JobPermit> {
     let permit = queue.acquire(caller.name().to_owned()).await;
-    permit.map_err(OperationError::internal)
+    permit.map_err(ApiError::internal)
 }

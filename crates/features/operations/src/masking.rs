@@ -4,14 +4,14 @@ use std::borrow::Cow;
 use std::collections::HashSet;
 
 use orana_access::Caller;
-pub(crate) use orana_api::MASK;
 use orana_api::{ContentBytes, Message, masked_lines, message};
 use orana_catalog::{ConfigId, Service};
-pub(crate) use orana_core::is_secret_name;
 use orana_core::{ServiceUrl, mentions_secret};
 use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_transport::{ApiError, ApiResult};
 
-use crate::{OperationError, OperationResult};
+pub(crate) use orana_api::MASK;
+pub(crate) use orana_core::is_secret_name;
 
 /// They end the name in a line.
 const SEPARATORS: [char; 3] = ['=', ':', '>'];
@@ -160,7 +160,7 @@ pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> Conten
 ///
 /// # Errors
 /// If a secret in `before` would be replaced by its mask.
-pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> OperationResult<Option<Message>> {
+pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> ApiResult<Option<Message>> {
     let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
     let added = Vec::from_iter(masked_lines(after).filter(|(_, line)| !known.contains(line)));
     let describe = |(number, _): &(usize, &str)| {
@@ -181,7 +181,7 @@ pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> OperationResu
         .map(|(_, line)| without_spaces(line))
         .collect();
     match added.iter().find(|(_, line)| masked.contains(&without_spaces(line))) {
-        Some(written_back) => Err(OperationError::invalid("content", describe(written_back))),
+        Some(written_back) => Err(ApiError::invalid("content", describe(written_back))),
         None => Ok(added.first().map(describe)),
     }
 }

@@ -8,14 +8,15 @@ use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHea
 use orana_catalog::ClientScope;
 use orana_member::membership::MemberRole;
 use orana_member::{MemberQuery, MemberSummary, QueryEncoding, StateCheck, wall_time};
+use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
+use crate::Operations;
 use crate::drains::FollowersQuery;
 use crate::events::{DeliveriesQuery, EventQuery, MemberEventsQuery};
 use crate::metric_history::HistoryQuery;
 use crate::monitor::SeriesQuery;
 use crate::sites::LinkStatusQuery;
-use crate::{OperationResult, Operations};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LoadReport {
@@ -92,7 +93,7 @@ impl Operations {
 
     /// Lists the members with their load.
     #[expect(clippy::disallowed_methods, reason = "reads only the time of the last backup")]
-    pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> OperationResult<ClusterHealth> {
+    pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> ApiResult<ClusterHealth> {
         let members = self.describe_members().await;
         let last_backup_at = self
             .blocking(|operations| Ok(operations.member.clone_state().last_backup_at()))

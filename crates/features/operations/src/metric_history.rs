@@ -11,9 +11,10 @@ use orana_catalog::ClientScope;
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::{DurationCounts, MemberQuery, QueryEncoding, wall_time};
+use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 const STEP: Duration = Duration::from_secs(10);
 /// One hour.
@@ -101,11 +102,7 @@ fn sample_between(earlier: &MetricReading, later: &MetricReading, elapsed: Durat
 
 impl Operations {
     /// Shows the main metrics of one member in the last hour.
-    pub async fn metric_history(
-        self: &Arc<Self>,
-        _: &Caller,
-        request: GetMetricHistory,
-    ) -> OperationResult<MetricHistory> {
+    pub async fn metric_history(self: &Arc<Self>, _: &Caller, request: GetMetricHistory) -> ApiResult<MetricHistory> {
         let own = self.member.status().member.to_string();
         let Some(member) = request.member.filter(|member| *member != own) else {
             return Ok(self.own_history());
@@ -113,12 +110,12 @@ impl Operations {
         let members = self.member.members();
         if !members.iter().any(|(report, _)| report.member.to_string() == member) {
             let cause = message!(UnknownMember, "the cluster has no such member");
-            return Err(OperationError::not_found(cause));
+            return Err(ApiError::not_found(cause));
         }
         let answers = self.member.ask(&HistoryQuery(member)).await;
         answers.partial().flatten().next().ok_or_else(|| {
             let cause = message!(UnresponsiveMember, "this member is not responding");
-            OperationError::new(ProblemCode::Unavailable, cause)
+            ApiError::new(ProblemCode::Unavailable, cause)
         })
     }
 

@@ -23,15 +23,16 @@ use orana_api::monitor::CallStatistics;
 use orana_core::Secret;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
+use orana_transport::ApiResult;
+
+use crate::Operations;
+use crate::reuse::reuse_time;
+use query::{SeriesPoint, minute_of};
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
-use query::{SeriesPoint, minute_of};
 pub(crate) use service::is_monitor_interface;
 pub use service::serve_monitor;
 pub(crate) use store::SeriesStore;
-
-use crate::reuse::reuse_time;
-use crate::{OperationResult, Operations};
 
 /// Each application reports once a minute by its own clock, so this many minutes are incomplete.
 const INCOMPLETE_MINUTES: u32 = 2;
@@ -105,13 +106,13 @@ impl CallRates {
 
 impl Operations {
     /// The points for a chart or a table, without the reports that a silent member has received.
-    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<PointsByName> {
+    async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> ApiResult<PointsByName> {
         Ok(self.read_statistics(query, prometheus).await?.points)
     }
 
     /// Both sides report each call, so they are never added. Without a side in the query, the reports of
     /// consumers count only if providers have sent none.
-    async fn read_statistics(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> OperationResult<Statistics> {
+    async fn read_statistics(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> ApiResult<Statistics> {
         let mut joined = PointsByName::new();
         let mut is_complete = true;
         for is_consumer in query.is_consumer.map_or(vec![false, true], |side| vec![side]) {

@@ -15,6 +15,7 @@ use orana_member::supervisor::Supervisor;
 use orana_member::{MemberHandle, wall_time};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
+use orana_transport::{ApiError, ApiResult};
 use tokio::sync::watch;
 
 use crate::clients::{RevisionClock, SurveyCache};
@@ -30,7 +31,6 @@ use crate::paging::PageSelector;
 use crate::reuse::MAX_REUSE_TIME;
 use crate::server_problems::ProblemStarts;
 use crate::sites::SiteLinks;
-use crate::{OperationError, OperationResult};
 
 /// How often the event log is asked whether it has enough to write.
 const EVENTS_INTERVAL: Duration = Duration::from_millis(50);
@@ -218,9 +218,9 @@ impl Operations {
     ///
     /// # Errors
     /// If this member was removed from its cluster, or cannot catch up.
-    pub async fn prepare_request(&self, is_change: bool) -> OperationResult<()> {
+    pub async fn prepare_request(&self, is_change: bool) -> ApiResult<()> {
         if let Some(removal) = self.member.removal() {
-            return Err(OperationError::new(ProblemCode::Unavailable, removal));
+            return Err(ApiError::new(ProblemCode::Unavailable, removal));
         }
         if is_change && self.member.has_other_members() && self.member.has_quorum() {
             self.member.catch_up().await?;
@@ -275,12 +275,12 @@ impl Operations {
     /// Runs work that takes longer than a task may block its thread.
     pub(crate) async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
-        work: impl FnOnce(&Operations) -> OperationResult<T> + Send + 'static,
-    ) -> OperationResult<T> {
+        work: impl FnOnce(&Operations) -> ApiResult<T> + Send + 'static,
+    ) -> ApiResult<T> {
         let operations = self.clone();
         spawn_blocking(move || work(&operations))
             .await
-            .map_err(OperationError::internal)?
+            .map_err(ApiError::internal)?
     }
 
     /// Makes a change in the name of the caller. The inner error is the rejection by the state.
@@ -289,7 +289,7 @@ impl Operations {
         caller: &Caller,
         note: AuditNote,
         change: AuditedChange,
-    ) -> OperationResult<Result<Zxid, RejectionReason>> {
+    ) -> ApiResult<Result<Zxid, RejectionReason>> {
         let action = CommandAction::Audited(Box::new(AuditedChange {
             note: Some(note),
             ..change

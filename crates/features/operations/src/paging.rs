@@ -3,10 +3,9 @@
 use std::cmp::Ordering;
 
 use orana_api::{ListOptions, MAX_PAGE_SIZE, Page, Problem, ProblemCode};
+use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 use serde_json::Value;
-
-use crate::{OperationError, OperationResult};
 
 const DEFAULT_SIZE: u32 = 50;
 const MAX_PAGE: u32 = 1 << 30;
@@ -58,12 +57,12 @@ impl PageSelector {
     }
 
     /// The most rows of a page.
-    pub(crate) fn size(&self) -> OperationResult<usize> {
+    pub(crate) fn size(&self) -> ApiResult<usize> {
         within("size", self.options.size.unwrap_or(DEFAULT_SIZE), self.max_size)
     }
 
     /// Selects from rows that exist already.
-    pub(crate) fn of<T: Clone + Serialize>(&self, rows: &[T]) -> OperationResult<SelectedPage<T>> {
+    pub(crate) fn of<T: Clone + Serialize>(&self, rows: &[T]) -> ApiResult<SelectedPage<T>> {
         self.describing(rows, T::clone)
     }
 
@@ -72,7 +71,7 @@ impl PageSelector {
         &self,
         items: &[I],
         describe: impl Fn(&I) -> T,
-    ) -> OperationResult<SelectedPage<T>> {
+    ) -> ApiResult<SelectedPage<T>> {
         self.describing_with_keys(items, |_, _| None, describe)
     }
 
@@ -83,7 +82,7 @@ impl PageSelector {
         items: &[I],
         key_of: impl Fn(&I, &str) -> Option<SortKey>,
         describe: impl Fn(&I) -> T,
-    ) -> OperationResult<SelectedPage<T>> {
+    ) -> ApiResult<SelectedPage<T>> {
         let order = match &self.options.sort {
             Some(sort) => sorted_indexes(items.len(), sort, &|index, field| match key_of(&items[index], field) {
                 Some(key) => Ok(key),
@@ -99,7 +98,7 @@ impl PageSelector {
     }
 
     /// Selects from items that are in the wanted order.
-    pub(crate) fn cut<I>(&self, items: Vec<I>) -> OperationResult<SelectedPage<I>> {
+    pub(crate) fn cut<I>(&self, items: Vec<I>) -> ApiResult<SelectedPage<I>> {
         let mut page = Page {
             total: items.len(),
             revision: self.revision,
@@ -119,7 +118,7 @@ impl PageSelector {
     }
 }
 
-fn within(field: &str, number: u32, max: u32) -> OperationResult<usize> {
+fn within(field: &str, number: u32, max: u32) -> ApiResult<usize> {
     if (1..=max).contains(&number) {
         return Ok(number as usize);
     }
@@ -136,8 +135,8 @@ fn within(field: &str, number: u32, max: u32) -> OperationResult<usize> {
 fn sorted_indexes(
     count: usize,
     sort: &str,
-    key_at: &dyn Fn(usize, &str) -> OperationResult<SortKey>,
-) -> OperationResult<Vec<usize>> {
+    key_at: &dyn Fn(usize, &str) -> ApiResult<SortKey>,
+) -> ApiResult<Vec<usize>> {
     let field = sort.trim_start_matches('-');
     let mut keyed = Vec::with_capacity(count);
     for index in 0..count {
@@ -151,10 +150,10 @@ fn sorted_indexes(
 }
 
 /// Clients name a field as they see it, so the key comes from the serialized row.
-fn sort_key(row: serde_json::Result<Value>, field: &str) -> OperationResult<SortKey> {
-    let mut row = row.map_err(OperationError::internal)?;
+fn sort_key(row: serde_json::Result<Value>, field: &str) -> ApiResult<SortKey> {
+    let mut row = row.map_err(ApiError::internal)?;
     match row.get_mut(field).map(Value::take) {
-        None => Err(OperationError::field(
+        None => Err(ApiError::field(
             "sort",
             format_args!("the rows have no field `{field}`"),
         )),

@@ -16,11 +16,12 @@ use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::State;
+use orana_transport::ApiResult;
 use orana_wire::zookeeper::data::session_password;
 
 use crate::audit::{AuditQuery, configs_of};
 use crate::inventory::{describe_protocol_kind, services_in};
-use crate::{ClientPort, OperationResult, Operations};
+use crate::{ClientPort, Operations};
 
 const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);
 const MAX_SEARCHED_WRITES: usize = 1_000;
@@ -477,7 +478,7 @@ fn check_releases(snapshot: &Snapshot) -> Option<Diagnostic> {
 impl Operations {
     /// Shows open ports, defaults in use, and clients that bypass the API.
     #[expect(clippy::disallowed_methods, reason = "reports counts, and filters the writers")]
-    pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> OperationResult<SelfCheck> {
+    pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> ApiResult<SelfCheck> {
         let policy = self.access.policy();
         let has_administrator = self.has_administrator();
         let ports = self.config.ports.iter();

@@ -30,11 +30,12 @@ use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
+use orana_transport::{ApiError, ApiResult};
 
 use self::connection::SiteConnection;
 use self::follower::LinkStatus;
+use crate::Operations;
 use crate::operations::record_change;
-use crate::{OperationError, OperationResult, Operations};
 
 pub(crate) use self::connection::printable;
 pub(crate) use self::settings::MAX_KEEP;
@@ -120,8 +121,8 @@ fn hide_details(link: &mut SiteLink, caller: &Caller) {
 }
 
 /// Tries all addresses of a link. Returns the warnings. One address that answers is enough, unless another refuses.
-async fn try_link(own_site: &str, link: &LinkRecord) -> OperationResult<Vec<String>> {
-    let connection = SiteConnection::new(own_site, link).map_err(|reason| OperationError::field("ca", reason))?;
+async fn try_link(own_site: &str, link: &LinkRecord) -> ApiResult<Vec<String>> {
+    let connection = SiteConnection::new(own_site, link).map_err(|reason| ApiError::field("ca", reason))?;
     let probes: Vec<_> = (0..link.urls.len()).map(|address| connection.probe(address)).collect();
     let mut response = None;
     let mut warnings = Vec::new();
@@ -150,8 +151,8 @@ async fn try_link(own_site: &str, link: &LinkRecord) -> OperationResult<Vec<Stri
     Ok(warnings)
 }
 
-fn link_error(link: &LinkRecord, reason: &str) -> OperationError {
-    OperationError::new(
+fn link_error(link: &LinkRecord, reason: &str) -> ApiError {
+    ApiError::new(
         ProblemCode::BadGateway,
         format!("cannot follow `{}`: {reason}", link.name),
     )
@@ -162,7 +163,7 @@ impl Operations {
     ///
     /// # Errors
     /// If the server stops.
-    pub async fn list_sites(self: &Arc<Self>, caller: &Caller, _: ListSites) -> OperationResult<SiteList> {
+    pub async fn list_sites(self: &Arc<Self>, caller: &Caller, _: ListSites) -> ApiResult<SiteList> {
         let mut links = self.describe_links().await?;
         links.iter_mut().for_each(|link| hide_details(link, caller));
         Ok(SiteList {
@@ -177,14 +178,14 @@ impl Operations {
     /// # Errors
     /// If the link does not work.
     #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
-    pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> OperationResult<AddedSite> {
+    pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> ApiResult<AddedSite> {
         caller.check_path("*", "/")?;
         let link = settings::check_link(self.catalog.site(), &request)?;
         let names = self.member.read(LinkRecord::names);
         let replaced = names.contains(&link.name);
         if !replaced && names.len() >= MAX_LINKS {
             let detail = format!("a site can follow at most {MAX_LINKS} others");
-            return Err(OperationError::conflict(detail));
+            return Err(ApiError::conflict(detail));
         }
         let warnings = Box::pin(try_link(self.catalog.site().unwrap_or_default(), &link)).await?;
         let site = link.name.clone();
@@ -206,7 +207,7 @@ impl Operations {
     ///
     /// # Errors
     /// If there is no such link.
-    pub async fn remove_site(self: &Arc<Self>, caller: &Caller, request: RemoveSite) -> OperationResult<SiteLink> {
+    pub async fn remove_site(self: &Arc<Self>, caller: &Caller, request: RemoveSite) -> ApiResult<SiteLink> {
         caller.check_path("*", "/")?;
         let link = self.describe_link(&request.name).await?;
         let event = AuditEvent::SiteRemoved {
@@ -220,14 +221,14 @@ impl Operations {
         Ok(link)
     }
 
-    async fn describe_link(self: &Arc<Self>, name: &str) -> OperationResult<SiteLink> {
+    async fn describe_link(self: &Arc<Self>, name: &str) -> ApiResult<SiteLink> {
         let link = self.describe_links().await?.into_iter().find(|link| link.name == name);
-        link.ok_or_else(|| OperationError::not_found(format!("this site does not follow `{name}`")))
+        link.ok_or_else(|| ApiError::not_found(format!("this site does not follow `{name}`")))
     }
 
     /// All links with the states that the leader knows, sorted by name.
     #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
-    pub(crate) async fn describe_links(self: &Arc<Self>) -> OperationResult<Vec<SiteLink>> {
+    pub(crate) async fn describe_links(self: &Arc<Self>) -> ApiResult<Vec<SiteLink>> {
         if self.member.read(LinkRecord::names).is_empty() {
             return Ok(Vec::new());
         }

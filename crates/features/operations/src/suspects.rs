@@ -11,10 +11,11 @@ use orana_core::audit::AuditEvent;
 use orana_member::MemberError;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
+use orana_transport::ApiResult;
 
+use crate::Operations;
 use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
 use crate::search_words::SearchWords;
-use crate::{OperationResult, Operations};
 
 struct SuspectRegistration {
     lease: LeaseId,
@@ -56,11 +57,7 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
 impl Operations {
     /// Lists the instances whose clients may have ended.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn list_suspects(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListSuspects,
-    ) -> OperationResult<SuspectList> {
+    pub async fn list_suspects(self: &Arc<Self>, caller: &Caller, request: ListSuspects) -> ApiResult<SuspectList> {
         let snapshot = self.catalog.view(caller).await?;
         let mut services = services_in(&snapshot, request.namespace.as_deref());
         services.retain(|service| may_read_details(service, caller));
@@ -86,7 +83,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ReleaseSuspects,
-    ) -> OperationResult<ReleasedSuspects> {
+    ) -> ApiResult<ReleasedSuspects> {
         // The log does not know the suspects of a minority.
         if self.member.is_provisional() {
             return Err(MemberError::NoQuorum.into());

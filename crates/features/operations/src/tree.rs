@@ -13,11 +13,12 @@ use orana_catalog::{ClientScope, ConfigId, Snapshot, read_tree_node, tree_data};
 use orana_core::percent;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
+use orana_transport::{ApiError, ApiResult, shorten};
 
+use crate::Operations;
 use crate::clients::{ClientTable, KnownClient};
 use crate::masking::sees_node_secrets;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 const MAX_LISTED_WATCHERS: usize = 50;
 
@@ -38,19 +39,19 @@ struct OpenNode<'s> {
 }
 
 /// The path of a request, without a slash at its end.
-fn requested_path(path: Option<&str>) -> OperationResult<String> {
+fn requested_path(path: Option<&str>) -> ApiResult<String> {
     let path = match path.unwrap_or_default().trim_end_matches('/') {
         "" => "/",
         path => path,
     };
     if !path::is_valid(path) {
         let reason = message!(InvalidNodePath, "expected a path such as `/dubbo/config`");
-        return Err(OperationError::invalid("path", reason));
+        return Err(ApiError::invalid("path", reason));
     }
     Ok(path.to_owned())
 }
 
-fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationResult<OpenNode<'s>> {
+fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> ApiResult<OpenNode<'s>> {
     if !permissions::is_visible(caller, shown) {
         caller.check_reading(PUBLIC_NAMESPACE, shown)?;
     }
@@ -58,7 +59,7 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
     let path = permissions::stored_path(state, shown, caller).filter(|path| permissions::is_visible(caller, path));
     let Some((node, path)) = path.and_then(|path| Some((state.node(&path)?, path))) else {
         let cause = message!(UnknownNode, "there is no node `{path}`", path = shown_path());
-        return Err(OperationError::not_found(cause));
+        return Err(ApiError::not_found(cause));
     };
     if !permissions::is_readable(caller, node) {
         let cause = message!(
@@ -67,7 +68,7 @@ fn open_node<'s>(state: &'s State, shown: &str, caller: &Caller) -> OperationRes
             path = shown_path()
         );
         caller.reject("access", shown, AccessDenied::Forbidden(cause.text.clone()));
-        return Err(OperationError::new(ProblemCode::Forbidden, cause));
+        return Err(ApiError::new(ProblemCode::Forbidden, cause));
     }
     Ok(OpenNode { path, node })
 }
@@ -218,7 +219,7 @@ impl<'s> OpenNode<'s> {
 impl Operations {
     /// Lists the children of a node of the tree.
     #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
-    pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> OperationResult<NodeList> {
+    pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> ApiResult<NodeList> {
         let path = requested_path(request.path.as_deref())?;
         let pages = self.pages(&request);
         let caller = caller.clone();
@@ -253,7 +254,7 @@ impl Operations {
 
     /// Shows a node of the tree with its data, its ACL, its owner and its watchers.
     #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
-    pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> OperationResult<Node> {
+    pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> ApiResult<Node> {
         let shown = requested_path(request.path.as_deref())?;
         // The members are asked only about a node that the caller may read.
         let stored = self.blocking({

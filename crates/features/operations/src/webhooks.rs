@@ -24,11 +24,12 @@ use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Secret};
 use orana_state::audit::AuditNote;
 use orana_state::{Area, Record, State, StoredRecord, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
 use self::format::OutgoingMessage;
 use self::plan::WebhookProgress;
-use crate::{OperationError, OperationResult, Operations, shorten};
+use crate::Operations;
 
 const MAX_TARGETS: usize = 50;
 const MAX_NAME_BYTES: usize = 64;
@@ -66,7 +67,7 @@ impl Record for DeliveryHistory {
 }
 
 impl DeliveryHistory {
-    fn read(state: &State, name: &str) -> Result<StoredRecord<DeliveryHistory>, OperationError> {
+    fn read(state: &State, name: &str) -> Result<StoredRecord<DeliveryHistory>, ApiError> {
         DeliveryHistory::load(state, &[name])?.ok_or_else(|| unknown_webhook(name))
     }
 
@@ -84,14 +85,14 @@ impl WebhookTarget {
         names
     }
 
-    fn read(state: &State, name: &str) -> Result<WebhookTarget, OperationError> {
+    fn read(state: &State, name: &str) -> Result<WebhookTarget, ApiError> {
         let stored = WebhookTarget::load(state, &[name])?;
         Ok(stored.ok_or_else(|| unknown_webhook(name))?.value)
     }
 }
 
-fn unknown_webhook(name: &str) -> OperationError {
-    OperationError::not_found(message!(
+fn unknown_webhook(name: &str) -> ApiError {
+    ApiError::not_found(message!(
         UnknownWebhook,
         "there is no webhook `{name}`",
         name = shorten(&name)
@@ -106,12 +107,12 @@ fn host_of(url: &Secret) -> Option<String> {
 }
 
 /// No error quotes a URL or a secret.
-fn check_request(request: &AddWebhook) -> OperationResult<()> {
+fn check_request(request: &AddWebhook) -> ApiResult<()> {
     let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let name = &request.name;
     if !name.starts_with(char::is_alphanumeric) || name.len() > MAX_NAME_BYTES || !name.bytes().all(is_name_byte) {
         let reason = message!(InvalidWebhookName, "expected 1 to 64 letters, digits, `-`, `_` and `.`");
-        return Err(OperationError::invalid("name", reason));
+        return Err(ApiError::invalid("name", reason));
     }
     for (field, url) in [("url", Some(&request.url)), ("proxy", request.proxy.as_ref())] {
         if url.is_some_and(|url| host_of(url).is_none()) {
@@ -119,7 +120,7 @@ fn check_request(request: &AddWebhook) -> OperationResult<()> {
                 InvalidWebhookUrl,
                 "expected a URL that starts with `https://` or `http://`"
             );
-            return Err(OperationError::invalid(field, reason));
+            return Err(ApiError::invalid(field, reason));
         }
     }
     if !format::accepts_secret(request.format, request.secret.as_ref()) {
@@ -127,21 +128,21 @@ fn check_request(request: &AddWebhook) -> OperationResult<()> {
             InvalidWebhookSecret,
             "the format `standard` needs `whsec_` followed by 24 to 64 bytes in Base64; Slack and WeCom take no secret"
         );
-        return Err(OperationError::invalid("secret", reason));
+        return Err(ApiError::invalid("secret", reason));
     }
     if request.namespaces.len() > MAX_NAMESPACES {
         let reason = format!("expected at most {MAX_NAMESPACES} namespaces");
-        return Err(OperationError::field("namespaces", reason));
+        return Err(ApiError::field("namespaces", reason));
     }
     for namespace in &request.namespaces {
-        NamespaceId::parse(namespace).map_err(|error| OperationError::field("namespaces", error))?;
+        NamespaceId::parse(namespace).map_err(|error| ApiError::field("namespaces", error))?;
     }
     Ok(())
 }
 
 impl Operations {
     /// Lists the webhook targets with their latest deliveries.
-    pub async fn list_webhooks(self: &Arc<Self>, _: &Caller, _: ListWebhooks) -> OperationResult<WebhookList> {
+    pub async fn list_webhooks(self: &Arc<Self>, _: &Caller, _: ListWebhooks) -> ApiResult<WebhookList> {
         let state = self.member.clone_state();
         let mut webhooks = Vec::new();
         for name in WebhookTarget::names(&state) {
@@ -162,7 +163,7 @@ impl Operations {
     }
 
     /// Creates a webhook target.
-    pub async fn add_webhook(self: &Arc<Self>, caller: &Caller, request: AddWebhook) -> OperationResult<Written> {
+    pub async fn add_webhook(self: &Arc<Self>, caller: &Caller, request: AddWebhook) -> ApiResult<Written> {
         check_request(&request)?;
         let name = request.name;
         let names = self.member.read(WebhookTarget::names);
@@ -172,11 +173,11 @@ impl Operations {
                 "the webhook `{name}` exists; delete it first",
                 name = name
             );
-            return Err(OperationError::conflict(cause));
+            return Err(ApiError::conflict(cause));
         }
         if names.len() >= MAX_TARGETS {
             let cause = format!("there are {MAX_TARGETS} webhooks already; delete one first");
-            return Err(OperationError::conflict(cause));
+            return Err(ApiError::conflict(cause));
         }
         let target = WebhookTarget {
             format: request.format,
@@ -196,7 +197,7 @@ impl Operations {
     }
 
     /// Deletes a webhook target.
-    pub async fn remove_webhook(self: &Arc<Self>, caller: &Caller, request: RemoveWebhook) -> OperationResult<Written> {
+    pub async fn remove_webhook(self: &Arc<Self>, caller: &Caller, request: RemoveWebhook) -> ApiResult<Written> {
         let name = request.name;
         if !self.member.read(WebhookTarget::names).contains(&name) {
             return Err(unknown_webhook(&name));
@@ -211,7 +212,7 @@ impl Operations {
     }
 
     /// Sends a test message, and adds the attempt to the deliveries of the target.
-    pub async fn test_webhook(self: &Arc<Self>, _: &Caller, request: TestWebhook) -> OperationResult<WebhookDelivery> {
+    pub async fn test_webhook(self: &Arc<Self>, _: &Caller, request: TestWebhook) -> ApiResult<WebhookDelivery> {
         let name = request.name;
         let target = self.member.read(|state| WebhookTarget::read(state, &name))?;
         let message = OutgoingMessage {
@@ -227,7 +228,7 @@ impl Operations {
         }
         match &delivery.error {
             None => Ok(delivery),
-            Some(error) => Err(OperationError::new(ProblemCode::BadGateway, error.as_str())),
+            Some(error) => Err(ApiError::new(ProblemCode::BadGateway, error.as_str())),
         }
     }
 }

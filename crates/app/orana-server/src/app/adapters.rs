@@ -13,20 +13,20 @@ use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_tls::TlsIdentity;
+use orana_transport::admission::{Admission, PortKind, is_loopback};
+use orana_transport::http::{ConsoleAddress, PathPrefix, SiteRoutes};
+use orana_transport::traffic::HttpTraffic;
 
 use super::bridges::Bridges;
 use super::http_port::HttpPort;
 use super::{metrics, status};
-use crate::admission::{Admission, PortKind, is_loopback};
 use crate::config::{ServerConfig, TlsMode};
-use crate::http::{ConsoleAddress, PathPrefix, SiteRoutes};
 use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
 use crate::protocol::dubbo::DubboAdapter;
 use crate::protocol::eureka::{self, EurekaAdapter};
 use crate::protocol::nacos::{self, NacosAdapter, NacosFeatures};
 use crate::protocol::zookeeper::ZooKeeperAdapter;
 use crate::scheduled_backup::BackupScheduler;
-use crate::traffic::HttpTraffic;
 
 pub(super) struct Adapters {
     pub(super) connected: ConnectedAdapters,

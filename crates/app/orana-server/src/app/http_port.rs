@@ -7,11 +7,11 @@ use std::sync::{Arc, OnceLock};
 use orana_access::ProtocolKind;
 use orana_member::StartProgress;
 use orana_tls::TlsIdentity;
+use orana_transport::admission::is_loopback;
+use orana_transport::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 use tokio::sync::watch;
 
-use crate::admission::is_loopback;
 use crate::config::{ServerConfig, TlsMode};
-use crate::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard};
 use crate::protocol::{api, eureka, nacos};
 
 /// An open port.

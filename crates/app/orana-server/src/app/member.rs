@@ -9,12 +9,12 @@ use orana_member::{
 };
 use orana_state::{ClientProtocol, RegistrationRef};
 use orana_tls::TlsIdentity;
+use orana_transport::peer_transport::{TlsPeerListener, TlsTransport};
 use tokio::sync::watch;
 
 use super::ServerError;
 use super::ports::{ACCEPT_BACKLOG, bind, bind_socket};
 use crate::config::ServerConfig;
-use crate::peer_transport::{TlsPeerListener, TlsTransport};
 use crate::protocol::{eureka, nacos};
 
 /// The thread for the engine of a cluster and its peer connections. Heartbeats must not wait behind the

@@ -5,22 +5,23 @@ mod families;
 mod labeled;
 mod sites;
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use orana_access::AccessControl;
 use orana_api::sites::SiteLink;
 use orana_catalog::Catalog;
 use orana_member::panic_policy::PANICKED_REQUESTS;
 use orana_member::{MemberHandle, StateCheck};
+use orana_transport::admission::{Admission, PortKind};
+use orana_transport::scheduler::Scheduler;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
 use super::adapters::ConnectedAdapters;
-use crate::admission::{Admission, PortKind};
 use crate::protocol::dubbo;
-use crate::scheduler::Scheduler;
 
 /// Blocks, because it counts all instances and clients.
 pub(super) fn render(

@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use orana_access::ProtocolKind;
 use orana_tls::{TlsIdentity, TlsPolicy};
+use orana_transport::admission::{Admission, ClientListener, PortKind};
 use tokio::net::TcpSocket;
 
 use super::ServerError;
 use super::certificates::tls_policy;
-use crate::admission::{Admission, ClientListener, PortKind};
 use crate::config::{GrpcAddress, ServerConfig};
 use crate::protocol::nacos;
 
@@ -278,8 +278,8 @@ mod tests {
     use tokio::net::TcpStream;
 
     use super::*;
-    use crate::admission::HostCapacity;
     use crate::config::ConfigSources;
+    use orana_transport::admission::HostCapacity;
 
     #[tokio::test]
     async fn the_nacos_port_is_reserved_but_refuses_connections_until_the_server_opens_it() {

@@ -8,7 +8,8 @@ use std::time::Duration;
 use orana_api::ProblemCode;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::DEFAULT_GROUP;
-use orana_operations::{ConfigPreload, OperationResult, Operations};
+use orana_operations::{ConfigPreload, Operations};
+use orana_transport::ApiResult;
 
 use super::ServerError;
 use crate::config::ServerConfig;
@@ -67,7 +68,7 @@ fn read_flat(directory: &Path) -> io::Result<Option<ConfigPreload>> {
 }
 
 /// Adds the path to an error, or logs what is left out.
-fn report(source: &Path, parsed: OperationResult<ConfigPreload>) -> io::Result<ConfigPreload> {
+fn report(source: &Path, parsed: ApiResult<ConfigPreload>) -> io::Result<ConfigPreload> {
     let source = source.display();
     let preload = parsed.map_err(|error| io::Error::other(format!("`{source}`: {error}")))?;
     for file in preload.skipped() {

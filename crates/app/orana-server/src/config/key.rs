@@ -8,6 +8,7 @@ use std::time::Duration;
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_core::Secret;
 use orana_tls::ClientAuthentication;
+use orana_transport::units::{format_duration, format_size, parse_duration, parse_size};
 use tracing::level_filters::LevelFilter;
 
 use super::ServerConfig;
@@ -15,7 +16,6 @@ use super::network::{GrpcAddress, parse_context_path, parse_networks, parse_pref
 use super::value::*;
 use crate::protocol::zookeeper::FourLetterWords;
 use crate::scheduled_backup::parse_recipients;
-use crate::units::{format_duration, format_size, parse_duration, parse_size};
 
 /// One setting. Its default is that of the field in [`ServerConfig::default`].
 pub struct SettingKey {

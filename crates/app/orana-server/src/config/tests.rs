@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use orana_transport::admission::is_loopback;
+
 use super::*;
-use crate::admission::is_loopback;
 use crate::protocol::zookeeper::FOUR_LETTER_WORDS;
 
 fn file(text: &str) -> ConfigSources {

@@ -22,7 +22,6 @@ mod limits;
 mod new_instance;
 mod open_streams;
 mod operator;
-mod routing;
 mod shared_lease;
 mod sites;
 
@@ -39,11 +38,11 @@ use orana_api::status::{GetStatus, ServerStatus};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::spawn_blocking;
 use orana_operations::Operations;
+use orana_transport::ApiError;
+use orana_transport::http::{HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
+use orana_transport::routing::{ApiRouter, RequestCheck, RouteAccess, Routes, route};
+use orana_transport::scheduler::RequestPriority;
 use utoipa_axum::routes;
-
-use crate::http::{ApiError, HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
-use crate::scheduler::RequestPriority;
-use routing::{ApiRouter, RequestCheck, RouteAccess, Routes, route};
 
 pub(crate) use imports::CopyTranslators;
 pub(crate) use instance_server::InstanceApi;
@@ -240,13 +239,13 @@ mod tests {
     use std::time::Duration;
 
     use orana_member::StartProgress;
+    use orana_transport::admission::{Admission, ClientListener, HostCapacity, PortKind, TransportSettings};
+    use orana_transport::http::{HttpSite, serve};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
     use tokio::sync::watch;
 
     use super::*;
-    use crate::admission::{Admission, ClientListener, HostCapacity, PortKind, TransportSettings};
-    use crate::http::{HttpSite, serve};
 
     #[tokio::test]
     async fn the_process_is_live_during_the_start_and_stops_despite_an_incomplete_request() {

@@ -30,15 +30,16 @@ use orana_access::{Caller, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::supervisor::Supervisor;
-
-pub(crate) use instance_record::{imported_registration, renewal_interval};
+use orana_transport::ApiError;
+use orana_transport::http::{HttpProtocol, PathAccess, is_read, unavailable};
+use orana_transport::scheduler::RequestPriority;
 
 use self::error::EurekaError;
 use self::handler::RequestHandler;
 use self::list_cache::ListCache;
 use self::request::EurekaRequest;
-use crate::http::{ApiError, HttpProtocol, PathAccess, is_read, unavailable};
-use crate::scheduler::RequestPriority;
+
+pub(crate) use instance_record::{imported_registration, renewal_interval};
 
 /// The paths below `/eureka`, on the port for Eureka clients and on the port of the HTTP API.
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {

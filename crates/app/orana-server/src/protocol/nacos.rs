@@ -22,14 +22,15 @@ use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_member::supervisor::Supervisor;
 use orana_member::wall_time;
+use orana_transport::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read};
+use orana_transport::scheduler::{RequestPriority, Scheduler};
+use orana_transport::shorten;
 use serde_json::json;
 use tokio::sync::{Semaphore, watch};
 
 use self::grpc::NacosGrpcAdapter;
 use self::http::UdpPushes;
 use self::naming::NamingService;
-use crate::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathAccess, is_read, shorten};
-use crate::scheduler::{RequestPriority, Scheduler};
 
 pub(crate) use features::NacosFeatures;
 pub(crate) use naming::{heartbeat_interval, imported_registration};

@@ -2,8 +2,7 @@
 
 use orana_access::{AccessScopes, Account, AccountKind, InvalidBindings, Role, RoleBinding};
 use orana_api::{TextList, accounts as api, message};
-
-use crate::{OperationError, OperationResult};
+use orana_transport::{ApiError, ApiResult};
 
 /// What a request says about the bindings of an account.
 pub(super) enum BindingChange {
@@ -48,27 +47,27 @@ pub(super) fn describe_bindings(bindings: &[RoleBinding]) -> Vec<api::RoleBindin
     bindings.iter().map(describe_binding).collect()
 }
 
-fn parse_scopes(texts: &[String]) -> OperationResult<AccessScopes> {
-    AccessScopes::parse(texts).map_err(|error| OperationError::field("scopes", error))
+fn parse_scopes(texts: &[String]) -> ApiResult<AccessScopes> {
+    AccessScopes::parse(texts).map_err(|error| ApiError::field("scopes", error))
 }
 
-fn explain(error: InvalidBindings) -> OperationError {
+fn explain(error: InvalidBindings) -> ApiError {
     match error {
-        InvalidBindings::LimitedAdministrator => OperationError::invalid(
+        InvalidBindings::LimitedAdministrator => ApiError::invalid(
             "scopes",
             message!(
                 AdministratorWithScopes,
                 "an administrator can change its own scopes; use the role `operator`"
             ),
         ),
-        InvalidBindings::UnlimitedDrainer => OperationError::invalid(
+        InvalidBindings::UnlimitedDrainer => ApiError::invalid(
             "scopes",
             message!(
                 DrainerWithoutScopes,
                 "the role `drainer` needs the name of its application as a scope, or `*` for all"
             ),
         ),
-        InvalidBindings::Count | InvalidBindings::Combined => OperationError::invalid(
+        InvalidBindings::Count | InvalidBindings::Combined => ApiError::invalid(
             "bindings",
             message!(
                 InvalidBindings,
@@ -84,7 +83,7 @@ impl BindingChange {
         role: Option<api::Role>,
         scopes: Option<TextList>,
         bindings: Option<Vec<api::RoleBinding>>,
-    ) -> OperationResult<BindingChange> {
+    ) -> ApiResult<BindingChange> {
         let Some(bindings) = bindings else {
             return Ok(BindingChange::Single {
                 role: role.map(role_of),
@@ -92,10 +91,7 @@ impl BindingChange {
             });
         };
         if role.is_some() || scopes.is_some() {
-            return Err(OperationError::field(
-                "bindings",
-                "use either this or `role` and `scopes`",
-            ));
+            return Err(ApiError::field("bindings", "use either this or `role` and `scopes`"));
         }
         let mut parsed = Vec::new();
         for binding in bindings {
@@ -107,12 +103,12 @@ impl BindingChange {
         Ok(BindingChange::Replace(parsed))
     }
 
-    pub(super) fn apply(self, account: &mut Account) -> OperationResult<()> {
+    pub(super) fn apply(self, account: &mut Account) -> ApiResult<()> {
         self.apply_to(&mut account.bindings, account.kind)
     }
 
     /// Changes bindings that accounts of this kind get.
-    pub(super) fn apply_to(self, bindings: &mut Vec<RoleBinding>, kind: AccountKind) -> OperationResult<()> {
+    pub(super) fn apply_to(self, bindings: &mut Vec<RoleBinding>, kind: AccountKind) -> ApiResult<()> {
         match (self, &mut bindings[..]) {
             (BindingChange::Replace(replacement), _) => *bindings = replacement,
             (
@@ -130,12 +126,12 @@ impl BindingChange {
             }
             (BindingChange::Single { .. }, _) => {
                 let reason = "there are several role bindings; give all of them, with `--binding` in the CLI";
-                return Err(OperationError::field("bindings", reason));
+                return Err(ApiError::field("bindings", reason));
             }
         }
         if kind != AccountKind::Service && bindings.iter().map(|binding| binding.role).max() == Some(Role::Drainer) {
             let reason = message!(DrainerIsToken, "only a service account can have the role `drainer`");
-            return Err(OperationError::invalid("role", reason));
+            return Err(ApiError::invalid("role", reason));
         }
         RoleBinding::validate(bindings).map_err(explain)
     }

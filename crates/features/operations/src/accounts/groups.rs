@@ -8,11 +8,12 @@ use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup, UserGroup, 
 use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_state::RecordWrite;
 use orana_state::audit::AuditNote;
+use orana_transport::{ApiError, ApiResult};
 
 use super::audited;
 use super::bindings::{BindingChange, describe_bindings};
+use crate::Operations;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 fn describe_group(group: &Group) -> UserGroup {
     UserGroup {
@@ -21,19 +22,19 @@ fn describe_group(group: &Group) -> UserGroup {
     }
 }
 
-fn parse_group_name(name: &str) -> OperationResult<String> {
+fn parse_group_name(name: &str) -> ApiResult<String> {
     normalize_group(name).ok_or_else(|| {
         let reason = message!(
             InvalidGroupName,
             "expected `oidc:NAME` or `ldap:DN`, in at most 512 bytes"
         );
-        OperationError::invalid("name", reason)
+        ApiError::invalid("name", reason)
     })
 }
 
 impl Operations {
     /// Lists the groups that have role bindings.
-    pub async fn list_groups(self: &Arc<Self>, _: &Caller, request: ListGroups) -> OperationResult<UserGroupList> {
+    pub async fn list_groups(self: &Arc<Self>, _: &Caller, request: ListGroups) -> ApiResult<UserGroupList> {
         let words = SearchWords::new(request.q.as_deref());
         let mut groups = self.member.read(Group::all);
         groups.retain(|group| words.occur_in(&group.name));
@@ -45,7 +46,7 @@ impl Operations {
     }
 
     /// Gives role bindings to a group.
-    pub async fn add_group(self: &Arc<Self>, caller: &Caller, request: AddGroup) -> OperationResult<UserGroup> {
+    pub async fn add_group(self: &Arc<Self>, caller: &Caller, request: AddGroup) -> ApiResult<UserGroup> {
         let mut group = Group::new(parse_group_name(&request.name)?);
         BindingChange::new(request.role, request.scopes, request.bindings)?
             .apply_to(&mut group.bindings, AccountKind::External)?;
@@ -54,7 +55,7 @@ impl Operations {
     }
 
     /// Changes the role bindings of a group.
-    pub async fn change_group(self: &Arc<Self>, caller: &Caller, request: ChangeGroup) -> OperationResult<UserGroup> {
+    pub async fn change_group(self: &Arc<Self>, caller: &Caller, request: ChangeGroup) -> ApiResult<UserGroup> {
         let mut group = self.stored_group(&request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?
             .apply_to(&mut group.bindings, AccountKind::External)?;
@@ -63,17 +64,16 @@ impl Operations {
     }
 
     /// Removes the role bindings of a group.
-    pub async fn remove_group(self: &Arc<Self>, caller: &Caller, request: RemoveGroup) -> OperationResult<UserGroup> {
+    pub async fn remove_group(self: &Arc<Self>, caller: &Caller, request: RemoveGroup) -> ApiResult<UserGroup> {
         let group = self.stored_group(&request.name)?;
         self.store_group(caller, AuditEvent::GroupRemoved, request.reason, &group, group.remove())
             .await
     }
 
-    fn stored_group(&self, name: &str) -> OperationResult<Group> {
+    fn stored_group(&self, name: &str) -> ApiResult<Group> {
         let name = parse_group_name(name)?;
         let group = self.member.read(|state| Group::read(state, &name))?;
-        group
-            .ok_or_else(|| OperationError::not_found(message!(UnknownGroup, "there is no group `{name}`", name = name)))
+        group.ok_or_else(|| ApiError::not_found(message!(UnknownGroup, "there is no group `{name}`", name = name)))
     }
 
     async fn store_group(
@@ -83,7 +83,7 @@ impl Operations {
         reason: Option<String>,
         group: &Group,
         write: RecordWrite,
-    ) -> OperationResult<UserGroup> {
+    ) -> ApiResult<UserGroup> {
         self.check_accounts_enabled()?;
         let note = AuditNote::new(event(audited(&group.name, &group.bindings)), reason.as_deref());
         self.commit_account_change(caller, note, &group.name, vec![write])

@@ -7,10 +7,11 @@ use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permi
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, Snapshot};
 use orana_core::NamespaceId;
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::bindings::{describe_binding, describe_role};
-use crate::inventory::{ServiceRef, parse_namespace};
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
+use crate::inventory::ServiceRef;
 
 fn needed_role(permission: Permission) -> Role {
     match permission {
@@ -42,7 +43,7 @@ impl Resource {
     }
 }
 
-fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> OperationResult<Resource> {
+fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> ApiResult<Resource> {
     let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE))?;
     let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
     let Some(resource) = &request.resource else {
@@ -62,7 +63,7 @@ fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> OperationRes
             Ok(Resource::Config(id, services))
         }
         Some(("path", path)) if path.starts_with('/') => Ok(Resource::Path(namespace, path.to_owned())),
-        _ => Err(OperationError::field(
+        _ => Err(ApiError::field(
             "resource",
             "expected `service:NAME`, `config:DATA_ID` or `path:/PATH`",
         )),
@@ -94,12 +95,12 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: CheckPermission,
-    ) -> OperationResult<PermissionDecision> {
+    ) -> ApiResult<PermissionDecision> {
         let other = match (&request.user, &request.service_account) {
             (None, None) => None,
             (Some(name), None) => Some((AccountKind::of_user(name), name)),
             (None, Some(name)) => Some((AccountKind::Service, name)),
-            (Some(_), Some(_)) => return Err(OperationError::field("user", "use either this or `service_account`")),
+            (Some(_), Some(_)) => return Err(ApiError::field("user", "use either this or `service_account`")),
         };
         let subject = match other {
             Some((kind, name)) => {

@@ -10,10 +10,11 @@ use orana_api::accounts::{
 use orana_api::{TimeSpan, message};
 use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_member::wall_time;
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::bindings::{BindingChange, describe_bindings};
 use super::new_account;
-use crate::{OperationError, OperationResult, Operations, shorten};
+use crate::Operations;
 
 /// The old and the new token of a rotation.
 const MAX_TOKENS: usize = 2;
@@ -24,7 +25,7 @@ impl Operations {
         self: &Arc<Self>,
         _: &Caller,
         request: ListServiceAccounts,
-    ) -> OperationResult<ServiceAccountList> {
+    ) -> ApiResult<ServiceAccountList> {
         let accounts = self.find_accounts(AccountKind::Service, request.q.as_deref());
         let pages = self.pages(&request);
         let selected = pages.describing(&accounts, |account| self.describe_service_account(account))?;
@@ -39,7 +40,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: AddServiceAccount,
-    ) -> OperationResult<NewToken> {
+    ) -> ApiResult<NewToken> {
         let mut account = new_account(AccountKind::Service, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
         let event = AuditEvent::ServiceAccountAdded;
@@ -52,7 +53,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ChangeServiceAccount,
-    ) -> OperationResult<ServiceAccount> {
+    ) -> ApiResult<ServiceAccount> {
         let mut account = self.stored_account(AccountKind::Service, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
         let event = AuditEvent::ServiceAccountUpdated;
@@ -62,10 +63,10 @@ impl Operations {
     }
 
     /// Generates a second token. Only this response has it.
-    pub async fn rotate_token(self: &Arc<Self>, caller: &Caller, request: RotateToken) -> OperationResult<NewToken> {
+    pub async fn rotate_token(self: &Arc<Self>, caller: &Caller, request: RotateToken) -> ApiResult<NewToken> {
         let account = self.stored_account(AccountKind::Service, &request.name)?;
         if account.credentials.len() >= MAX_TOKENS {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 TwoTokens,
                 "`{name}` already has two tokens; revoke the one that is no longer used first",
                 name = account.name
@@ -82,19 +83,15 @@ impl Operations {
     }
 
     /// Revokes one of two tokens.
-    pub async fn revoke_token(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: RevokeToken,
-    ) -> OperationResult<ServiceAccount> {
+    pub async fn revoke_token(self: &Arc<Self>, caller: &Caller, request: RevokeToken) -> ApiResult<ServiceAccount> {
         let mut account = self.stored_account(AccountKind::Service, &request.name)?;
         let Some(position) = account.credentials.iter().position(|token| token.id() == request.id) else {
             let reason = format!("`{}` has no token `{}`", account.name, shorten(&request.id));
-            return Err(OperationError::not_found(reason));
+            return Err(ApiError::not_found(reason));
         };
         let revoked = account.credentials.remove(position);
         if account.credentials.is_empty() {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 LastToken,
                 "this is the only token of `{name}`; rotate it first, or delete the service account",
                 name = account.name
@@ -112,7 +109,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: RemoveServiceAccount,
-    ) -> OperationResult<ServiceAccount> {
+    ) -> ApiResult<ServiceAccount> {
         let account = self.stored_account(AccountKind::Service, &request.name)?;
         let described = self.describe_service_account(&account);
         let removals = self.member.read(|state| account.remove(state));
@@ -134,9 +131,9 @@ impl Operations {
         reason: Option<String>,
         mut account: Account,
         lifetime: Option<TimeSpan>,
-    ) -> OperationResult<NewToken> {
+    ) -> ApiResult<NewToken> {
         let token = account.add_token(lifetime.map(|TimeSpan(lifetime)| lifetime), wall_time());
-        let token = token.map_err(OperationError::internal)?;
+        let token = token.map_err(ApiError::internal)?;
         self.store_account(caller, event, reason, &account, vec![account.save()])
             .await?;
         Ok(NewToken {

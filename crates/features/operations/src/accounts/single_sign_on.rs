@@ -2,64 +2,23 @@
 
 use std::sync::Arc;
 
-use orana_access::{
-    Account, Caller, FailureCause, Group, Identity, LoginFailure, OidcAttempt, ProviderKind, SsoError, random_text,
-};
+use orana_access::{Account, Caller, Group, Identity, LoginFailure, OidcAttempt, ProviderKind, random_text};
 use orana_api::accounts::Login;
 use orana_api::sso::{
     AddPersonalToken, FailedLoginStep, FinishOidcLogin, LoginStep, LoginTest, PersonalToken, StartOidcLogin,
     StartedOidcLogin, TEST_STATE_PREFIX, TestLdapLogin, TestOidcLogin, TestedIdentity, UserGroup,
 };
-use orana_api::{ProblemCode, message};
 use orana_core::Secret;
 use orana_state::State;
+use orana_transport::{ApiError, ApiResult};
 
 use super::bindings::describe_bindings;
 use super::new_login;
-use crate::{OperationError, OperationResult, Operations};
-
-impl From<SsoError> for OperationError {
-    fn from(error: SsoError) -> OperationError {
-        let (code, cause) = match error {
-            SsoError::Denied(denial) => return denial.into(),
-            SsoError::NoRole(name) => (
-                ProblemCode::Forbidden,
-                message!(
-                    SsoNoRole,
-                    "`{name}` is in no group that has a role; ask an administrator to give one of your groups a role \
-                     with `orana group create`",
-                    name = name
-                ),
-            ),
-            SsoError::Provider(failure) if failure.cause == FailureCause::Rejected => (
-                ProblemCode::Unauthorized,
-                message!(
-                    SsoRejected,
-                    "single sign-on was rejected at the step `{step}`; start the login again; the audit log has the reason",
-                    step = failure.step
-                ),
-            ),
-            SsoError::Provider(failure) => (
-                ProblemCode::BadGateway,
-                message!(
-                    SsoUnavailable,
-                    "single sign-on is unavailable at the step `{step}`; local users can still log in, and an \
-                     administrator can find the cause with `orana auth test-login`",
-                    step = failure.step
-                ),
-            ),
-        };
-        OperationError::new(code, cause)
-    }
-}
+use crate::Operations;
 
 impl Operations {
     /// Starts a login with OpenID Connect.
-    pub async fn start_oidc_login(
-        self: &Arc<Self>,
-        caller: &Caller,
-        _: StartOidcLogin,
-    ) -> OperationResult<StartedOidcLogin> {
+    pub async fn start_oidc_login(self: &Arc<Self>, caller: &Caller, _: StartOidcLogin) -> ApiResult<StartedOidcLogin> {
         self.check_oidc_enabled()?;
         let login_secret = new_login_secret("")?;
         let attempt = OidcAttempt::new(login_secret.clone());
@@ -70,11 +29,7 @@ impl Operations {
     }
 
     /// Finishes a login with OpenID Connect, and starts a session.
-    pub async fn finish_oidc_login(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: FinishOidcLogin,
-    ) -> OperationResult<Login> {
+    pub async fn finish_oidc_login(self: &Arc<Self>, caller: &Caller, request: FinishOidcLogin) -> ApiResult<Login> {
         self.check_oidc_enabled()?;
         let attempt = OidcAttempt::new(request.login_secret);
         let login = self
@@ -89,10 +44,10 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         _: AddPersonalToken,
-    ) -> OperationResult<PersonalToken> {
+    ) -> ApiResult<PersonalToken> {
         let (user, token) = self.access.add_personal_token(caller).await?;
         let expires_at = user.sso_expiry();
-        let expires_at = expires_at.ok_or_else(|| OperationError::internal("the new token has no expiry"))?;
+        let expires_at = expires_at.ok_or_else(|| ApiError::internal("the new token has no expiry"))?;
         Ok(PersonalToken {
             token: token.into(),
             expires_at,
@@ -100,11 +55,7 @@ impl Operations {
     }
 
     /// Tries an LDAP login.
-    pub async fn test_ldap_login(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: TestLdapLogin,
-    ) -> OperationResult<LoginTest> {
+    pub async fn test_ldap_login(self: &Arc<Self>, caller: &Caller, request: TestLdapLogin) -> ApiResult<LoginTest> {
         let name = request
             .name
             .strip_prefix(ProviderKind::Ldap.prefix())
@@ -116,14 +67,10 @@ impl Operations {
     }
 
     /// Starts or finishes the test of an OIDC login.
-    pub async fn test_oidc_login(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: TestOidcLogin,
-    ) -> OperationResult<LoginTest> {
+    pub async fn test_oidc_login(self: &Arc<Self>, caller: &Caller, request: TestOidcLogin) -> ApiResult<LoginTest> {
         let address = caller.origin().address;
         if let Some(login_secret) = request.login_secret {
-            let callback = request.callback.ok_or_else(|| OperationError::missing("callback"))?;
+            let callback = request.callback.ok_or_else(|| ApiError::missing("callback"))?;
             let attempt = OidcAttempt::new(login_secret);
             return Ok(self.report_test(
                 self.access
@@ -155,18 +102,18 @@ impl Operations {
         }
     }
 
-    fn check_oidc_enabled(&self) -> OperationResult<()> {
+    fn check_oidc_enabled(&self) -> ApiResult<()> {
         if self.access.policy().sso.oidc.is_enabled() {
             return Ok(());
         }
-        Err(OperationError::not_found(
+        Err(ApiError::not_found(
             "this server has no OIDC provider; see the setting `oidc-issuer`",
         ))
     }
 }
 
-fn new_login_secret(prefix: &str) -> OperationResult<Secret> {
-    let random = random_text().map_err(OperationError::internal)?;
+fn new_login_secret(prefix: &str) -> ApiResult<Secret> {
+    let random = random_text().map_err(ApiError::internal)?;
     Ok(format!("{prefix}{random}").into())
 }
 

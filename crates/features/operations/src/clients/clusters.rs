@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use orana_api::diagnosis::NearMatch;
 use orana_api::message;
 use orana_catalog::{ListReader, Service, ServiceId, cluster_of_zone, listed, selects_cluster};
+use orana_transport::shorten;
 
 /// The number of serving instances in each cluster that has any.
 pub(super) struct ServingClusters(BTreeMap<String, usize>);
@@ -35,8 +36,8 @@ impl ServingClusters {
             NearCluster,
             "`{name}` is requested in cluster `{requested}`, but is serving only in `{actual}`; check the cluster name on both sides",
             name = id.interface(),
-            requested = crate::shorten(&filter),
-            actual = crate::shorten(&actual)
+            requested = shorten(&filter),
+            actual = shorten(&actual)
         );
         Some(NearMatch {
             namespace: id.namespace.to_string(),

@@ -10,15 +10,16 @@ use orana_api::message;
 use orana_catalog::DEFAULT_GROUP;
 use orana_member::wall_time;
 use orana_state::Address;
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::near_match::TYPO_SEARCH_TIME;
 use super::siblings::{ProcessProfile, differences};
 use super::subjects;
 use super::survey::ClientSurvey;
+use crate::Operations;
 use crate::audit::{self, AuditQuery};
 use crate::inventory::problems::complete_problems;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_COMPARED_SIBLINGS: usize = 100;
 const MAX_REJECTIONS: usize = 10;
@@ -38,11 +39,11 @@ fn rank(used: &ClientUse) -> (UseKind, bool, bool, &str) {
     (used.kind, used.near_match.is_none(), is_missing, &used.name)
 }
 
-pub(super) fn unknown_client(name: &str) -> OperationError {
-    OperationError::not_found(message!(
+pub(super) fn unknown_client(name: &str) -> ApiError {
+    ApiError::not_found(message!(
         UnknownClient,
         "there is no client `{name}`; it may have disconnected",
-        name = crate::shorten(&name)
+        name = shorten(&name)
     ))
 }
 
@@ -152,7 +153,7 @@ impl ClientSurvey {
 impl Operations {
     /// Shows the process of a client with what it registers, subscribes to and owns.
     #[expect(clippy::disallowed_methods, reason = "the znodes and entries are filtered by caller")]
-    pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> OperationResult<ClientDetails> {
+    pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> ApiResult<ClientDetails> {
         let pages = self.pages(&request);
         let survey = self.survey(caller).await?;
         let caller = caller.clone();
@@ -161,7 +162,7 @@ impl Operations {
                 [position] => position,
                 [] => return Err(unknown_client(&request.id)),
                 ref several => {
-                    return Err(OperationError::conflict(message!(
+                    return Err(ApiError::conflict(message!(
                         SeveralClients,
                         "{count} clients match `{name}`; specify one by its ID, or as APPLICATION@HOST",
                         count = several.len(),

@@ -12,12 +12,13 @@ use orana_api::{Message, Protocol, message};
 use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, Snapshot};
 use orana_core::NamespaceId;
 use orana_member::wall_time;
+use orana_transport::{ApiError, ApiResult};
 
 use super::details::unknown_client;
 use super::near_match::{NameIndex, RequestedName, TYPO_SEARCH_TIME};
 use super::survey::{ClientSurvey, add_configs, may_have_moved};
+use crate::Operations;
 use crate::inventory::{ServiceRef, may_read_details};
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_REQUESTS: usize = 50;
 const MAX_NAME_BYTES: usize = 1_024;
@@ -115,20 +116,16 @@ fn requests_for(survey: &ClientSurvey, processes: &[usize], name: &str) -> Vec<N
 
 impl Operations {
     /// Explains what clients get when they ask for a service or a config.
-    pub async fn explain_name(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ExplainName,
-    ) -> OperationResult<NameExplanation> {
+    pub async fn explain_name(self: &Arc<Self>, caller: &Caller, request: ExplainName) -> ApiResult<NameExplanation> {
         if request.name.is_empty() || request.name.len() > MAX_NAME_BYTES {
             let reason = format!("expected a service or a data ID of 1 to {MAX_NAME_BYTES} bytes");
-            return Err(OperationError::field("name", reason));
+            return Err(ApiError::field("name", reason));
         }
         let parts = ServiceIdParts::of(&request.name);
         let namespace = parts.namespace.or(request.namespace.as_deref()).unwrap_or_default();
         let mut asked = AskedName {
             name: parts.name.to_owned(),
-            namespace: NamespaceId::parse(namespace).map_err(|error| OperationError::field("namespace", error))?,
+            namespace: NamespaceId::parse(namespace).map_err(|error| ApiError::field("namespace", error))?,
             group: parts.group.map(str::to_owned).or(request.group),
         };
 
@@ -213,7 +210,7 @@ impl Operations {
         caller: &Caller,
         snapshot: &Snapshot,
         asked: AskedName,
-    ) -> OperationResult<Verdict> {
+    ) -> ApiResult<Verdict> {
         let namespace = Some(asked.namespace.to_string());
         let mut services = ServiceRef::new(&asked.name, &namespace, &asked.group).find_all(snapshot);
         services.retain(|service| service.provider_count() > 0 && may_read_details(service, caller));

@@ -13,17 +13,18 @@ use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, Snaps
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
+use orana_transport::ApiResult;
 
 use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, TYPO_SEARCH_TIME};
 use super::processes::{ClientProcess, join_connections};
 use super::subjects::is_read_by_dubbo;
 use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
+use crate::Operations;
 use crate::events::{self, EventQuery};
 use crate::fair_share::{Charge, take_turns};
 use crate::limits::wait_for_turn;
 use crate::reuse::reuse_time;
-use crate::{OperationResult, Operations};
 
 /// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
 pub(super) const STALE_AFTER: Duration = Duration::from_mins(1);
@@ -111,7 +112,7 @@ impl SurveyCache {
 }
 
 impl ClientSurvey {
-    fn new(table: ClientTable, snapshot: &Snapshot) -> OperationResult<ClientSurvey> {
+    fn new(table: ClientTable, snapshot: &Snapshot) -> ApiResult<ClientSurvey> {
         let facts = Vec::from_iter(table.clients.iter().map(KnownClient::facts));
         let processes = join_connections(&facts);
         let mapped = mapped_applications(snapshot);
@@ -248,7 +249,7 @@ pub(super) fn may_have_moved(snapshot: &Snapshot, similar: &RequestedName, left_
 impl Operations {
     /// Asks all members for their clients, unless a recent survey can be shared.
     #[expect(clippy::disallowed_methods, reason = "the accounts of leases only order the names")]
-    pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> OperationResult<Arc<ClientSurvey>> {
+    pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> ApiResult<Arc<ClientSurvey>> {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
         }

@@ -24,14 +24,15 @@ use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{AccountId, Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use self::contacts::evaluate;
 use self::record::FollowerRecord;
 use super::{DrainRecord, drain_sequence};
+use crate::Operations;
 use crate::fair_share::{Charge, truncate_fairly};
 use crate::operations::record_change;
 use crate::sites::MAX_KEEP;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 pub(crate) use self::contacts::{FollowerContacts, FollowersQuery};
 
@@ -67,11 +68,7 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
 impl Operations {
     /// Takes the reports of a site that follows this one, and tells it the drains that it has not confirmed.
     #[expect(clippy::disallowed_methods, reason = "filters by the follower's scopes")]
-    pub async fn report_drains(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ReportDrains,
-    ) -> OperationResult<OpenDrains> {
+    pub async fn report_drains(self: &Arc<Self>, caller: &Caller, request: ReportDrains) -> ApiResult<OpenDrains> {
         let follower = self.identify_follower(caller, &request)?;
         if request.leaves {
             self.write_follower(caller, follower.removal()).await?;
@@ -123,18 +120,18 @@ impl Operations {
         false
     }
 
-    fn identify_follower(&self, caller: &Caller, request: &ReportDrains) -> OperationResult<FollowerRecord> {
+    fn identify_follower(&self, caller: &Caller, request: &ReportDrains) -> ApiResult<FollowerRecord> {
         if self.catalog.site() != Some(request.site.as_str()) {
-            return Err(OperationError::field("site", "this server belongs to another site"));
+            return Err(ApiError::field("site", "this server belongs to another site"));
         }
         if !is_site_name(&request.follower) || request.follower == request.site {
             let reason = format!("expected the name of another site: {SITE_NAME_RULE}");
-            return Err(OperationError::field("follower", reason));
+            return Err(ApiError::field("follower", reason));
         }
         let TimeSpan(keep) = request.keep;
         if keep > MAX_KEEP {
             let reason = format!("expected at most {}", TimeSpan(MAX_KEEP));
-            return Err(OperationError::field("keep", reason));
+            return Err(ApiError::field("keep", reason));
         }
         let account = caller.account().map_or("", |_| caller.name());
         Ok(FollowerRecord {
@@ -150,12 +147,12 @@ impl Operations {
     }
 
     #[expect(clippy::disallowed_methods, reason = "filters by the follower's account")]
-    async fn remember_follower(&self, caller: &Caller, follower: &FollowerRecord) -> OperationResult<()> {
+    async fn remember_follower(&self, caller: &Caller, follower: &FollowerRecord) -> ApiResult<()> {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
         match of_account.iter().find(|known| known.site == follower.site) {
             Some(known) if !known.is_outdated(follower, wall_time()) => Ok(()),
-            None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(OperationError::conflict(format!(
+            None if of_account.len() >= MAX_FOLLOWERS_OF_ACCOUNT => Err(ApiError::conflict(format!(
                 "{MAX_FOLLOWERS_OF_ACCOUNT} sites follow this one with the same token; give each site its own"
             ))),
             _ => self.write_follower(caller, follower.save()).await,
@@ -163,7 +160,7 @@ impl Operations {
     }
 
     /// The state rejects only the removal of a record that is gone.
-    async fn write_follower(&self, caller: &Caller, write: RecordWrite) -> OperationResult<()> {
+    async fn write_follower(&self, caller: &Caller, write: RecordWrite) -> ApiResult<()> {
         self.member.wait_for_capacity().await;
         let command = caller.command(CommandAction::WriteRecord(write));
         self.member.propose(command).await?;
@@ -176,12 +173,12 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ForgetFollower,
-    ) -> OperationResult<ForgottenFollower> {
+    ) -> ApiResult<ForgottenFollower> {
         let followers = self.member.read(FollowerRecord::all);
         let named = followers.iter().filter(|follower| follower.site == request.name);
         let removals: Vec<RecordWrite> = named.map(FollowerRecord::removal).collect();
         if removals.is_empty() {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 NoFollower,
                 "no site `{name}` follows this one",
                 name = shorten(&request.name)

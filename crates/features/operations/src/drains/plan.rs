@@ -9,13 +9,13 @@ use orana_catalog::{ServiceKind, Snapshot};
 use orana_core::Timestamp;
 use orana_core::registry::tree;
 use orana_state::{ServiceDirectory, drain};
+use orana_transport::shorten;
 
 use super::DrainRecord;
 use super::forecast::DrainForecast;
 use super::record::Extension;
 use super::target::DrainTarget;
 use crate::governance::dry_run::MAX_LISTED;
-use crate::shorten;
 
 /// Eureka clients poll least often.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);

@@ -7,11 +7,12 @@ use orana_access::Caller;
 use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain};
 use orana_api::{TextList, message};
 use orana_catalog::Service;
+use orana_transport::{ApiError, ApiResult};
 
 use super::forecast::DrainForecast;
 use super::target::DrainTarget;
+use crate::Operations;
 use crate::inventory::may_read_details;
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 100;
 
@@ -30,15 +31,11 @@ fn describe(service: &Service, forecast: &DrainForecast) -> DrainedService {
 
 impl Operations {
     /// Shows the effect of a drain on the services that the caller may see.
-    pub async fn preview_drain(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: PreviewDrain,
-    ) -> OperationResult<DrainPreview> {
+    pub async fn preview_drain(self: &Arc<Self>, caller: &Caller, request: PreviewDrain) -> ApiResult<DrainPreview> {
         let TextList(addresses) = TextList::split(&request.addresses);
         if !(1..=MAX_ADDRESSES).contains(&addresses.len()) {
             let cause = message!(DrainAddresses, "select 1 to {limit} addresses", limit = MAX_ADDRESSES);
-            return Err(OperationError::invalid("addresses", cause));
+            return Err(ApiError::invalid("addresses", cause));
         }
         let mut targets = Vec::new();
         for address in &addresses {
@@ -51,7 +48,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         targets: Vec<DrainTarget>,
-    ) -> OperationResult<DrainPreview> {
+    ) -> ApiResult<DrainPreview> {
         let snapshot = self.catalog.view(caller).await?;
         let targets = Vec::from_iter(targets.iter().map(DrainTarget::unconfined));
         let is_visible = |service: &Service| may_read_details(service, caller);

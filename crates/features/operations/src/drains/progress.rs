@@ -13,14 +13,15 @@ use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::{Address, ServiceDirectory, State, Zxid};
+use orana_transport::ApiResult;
 
 use super::DrainRecord;
 use super::forecast::serving_providers;
 use super::process_exit::{AddressObservation, ProcessWatch, RunningProcess};
 use super::target::DrainTarget;
+use crate::Operations;
 use crate::governance::dry_run::MAX_LISTED;
 use crate::inventory::describe_protocol_kind;
-use crate::{OperationResult, Operations};
 
 /// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
 /// moved. The slowest ones are Eureka clients, which need two polls.
@@ -264,7 +265,7 @@ impl Operations {
         &self,
         drain: &DrainRecord,
         progress: &DrainProgress,
-    ) -> OperationResult<DrainConsumers> {
+    ) -> ApiResult<DrainConsumers> {
         let mut missing = Vec::new();
         if !progress.behind.is_empty() {
             let snapshot = self.catalog.unrestricted_view().await?;
@@ -294,7 +295,7 @@ impl Operations {
         caller: &Caller,
         drain: &DrainRecord,
         progress: DrainProgress,
-    ) -> OperationResult<DrainStatus> {
+    ) -> ApiResult<DrainStatus> {
         let mut consumers = self.describe_consumers(drain, &progress).await?;
         for follower in &progress.followers {
             consumers.total += follower.consumers.total;
@@ -363,7 +364,7 @@ impl Operations {
         &self,
         drain: &DrainRecord,
         now: Timestamp,
-    ) -> OperationResult<Option<&'static str>> {
+    ) -> ApiResult<Option<&'static str>> {
         if drain.until.is_some_and(|until| until <= now) {
             return Ok(Some("its duration has elapsed"));
         }

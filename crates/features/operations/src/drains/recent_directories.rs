@@ -6,11 +6,12 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
+use orana_transport::ApiResult;
 
 use super::record::is_own_instance;
 use super::target::DrainTarget;
+use crate::Operations;
 use crate::events::{EventQuery, REMOVALS, StoredEvent};
-use crate::{OperationResult, Operations};
 
 /// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
 /// member, poll, and refresh its cache.
@@ -29,7 +30,7 @@ impl Operations {
         &self,
         caller: &Caller,
         target: &DrainTarget,
-    ) -> OperationResult<Vec<ServiceDirectory>> {
+    ) -> ApiResult<Vec<ServiceDirectory>> {
         let mut directories = BTreeSet::new();
         let mut provider_accounts = BTreeSet::new();
         // This comes first, so that an instance that leaves during the search is not missed.

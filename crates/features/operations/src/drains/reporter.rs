@@ -15,14 +15,15 @@ use orana_core::Backoff;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, Zxid, drain};
+use orana_transport::{ApiError, ApiResult, shorten};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
 use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
 use super::progress::{DrainTimes, list_revisions};
+use crate::Operations;
 use crate::governance::dry_run::MAX_LISTED;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// The pause between two reports.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -97,7 +98,7 @@ fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirecto
 }
 
 impl FollowedDrain {
-    async fn report(&mut self, operations: &Operations, revision: i64) -> OperationResult<DrainReport> {
+    async fn report(&mut self, operations: &Operations, revision: i64) -> ApiResult<DrainReport> {
         let mut report = DrainReport {
             revision,
             is_notified: false,
@@ -176,7 +177,7 @@ impl DrainReporter {
     }
 
     /// Sends one report, and waits for its answer.
-    async fn report(&mut self, link: LinkRecord) -> OperationResult<()> {
+    async fn report(&mut self, link: LinkRecord) -> ApiResult<()> {
         let Some(mut channel) = self.operations.sites.progress().remove(&self.site) else {
             return Ok(());
         };
@@ -216,7 +217,7 @@ impl DrainReporter {
         };
         let (response, ()) = tokio::join!(asking, leaving);
         if let Some(response) = response {
-            self.follow(response.map_err(|error| OperationError::internal(shorten(&error)))?);
+            self.follow(response.map_err(|error| ApiError::internal(shorten(&error)))?);
         }
         Ok(())
     }

@@ -10,12 +10,12 @@ use orana_core::NamespaceId;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
 use orana_state::{Address, RecordWrite, ServiceDirectory, State, Zxid};
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::DrainRecord;
 use super::record::is_own_instance;
-use crate::inventory::{parse_address, parse_namespace};
+use crate::inventory::parse_address;
 use crate::operations::record_change;
-use crate::{OperationError, OperationResult};
 
 #[derive(Clone)]
 pub(super) struct DrainTarget {
@@ -37,11 +37,11 @@ pub(super) struct Confinement {
 
 impl DrainTarget {
     /// `text` is an address, or the id of a drain, whose namespace wins over `namespace`.
-    pub(super) fn parse(text: &str, namespace: Option<&str>) -> OperationResult<DrainTarget> {
+    pub(super) fn parse(text: &str, namespace: Option<&str>) -> ApiResult<DrainTarget> {
         let name = DrainName::parse(text.trim());
         let namespace = match name.namespace.or(namespace.filter(|_| name.owner.is_none())) {
             // An empty name could mean `public` or all namespaces, and a drain must not guess.
-            Some("") => return Err(OperationError::field("namespace", "expected a namespace ID")),
+            Some("") => return Err(ApiError::field("namespace", "expected a namespace ID")),
             Some(id) => Some(parse_namespace("namespace", id)?),
             None => None,
         };
@@ -140,7 +140,7 @@ impl DrainTarget {
     }
 
     /// Like [`DrainTarget::parse`], for a request that starts nothing. It can name the drain of the whole site.
-    pub(super) fn parse_existing(text: &str, namespace: Option<&str>) -> OperationResult<DrainTarget> {
+    pub(super) fn parse_existing(text: &str, namespace: Option<&str>) -> ApiResult<DrainTarget> {
         if text == drain::WHOLE_SITE {
             return Ok(DrainTarget::whole_site());
         }
@@ -209,7 +209,7 @@ impl DrainTarget {
 
     /// The id of the existing drain that a request means, among those that the caller may see. If none has exactly this
     /// id, that is the only one of the address in the namespace.
-    pub(super) fn find(&self, state: &State, caller: &Caller) -> OperationResult<String> {
+    pub(super) fn find(&self, state: &State, caller: &Caller) -> ApiResult<String> {
         let id = self.id();
         match DrainRecord::read(state, &id) {
             Ok(Some(drain)) if drain.is_visible(caller) => return Ok(id),
@@ -228,7 +228,7 @@ impl DrainTarget {
         match Vec::from_iter(others.iter().filter(is_meant))[..] {
             [only] => Ok(only.id()),
             _ if ids.is_empty() => Err(not_drained(&id)),
-            _ => Err(OperationError::not_found(message!(
+            _ => Err(ApiError::not_found(message!(
                 OtherDrains,
                 "there is no drain `{id}`; the drains of this address are: {others}",
                 id = id,
@@ -238,11 +238,11 @@ impl DrainTarget {
     }
 }
 
-pub(super) fn not_drained(id: &str) -> OperationError {
+pub(super) fn not_drained(id: &str) -> ApiError {
     if id == drain::WHOLE_SITE {
-        return OperationError::not_found(message!(SiteNotDrained, "this site is not drained"));
+        return ApiError::not_found(message!(SiteNotDrained, "this site is not drained"));
     }
-    OperationError::not_found(message!(NotDrained, "`{address}` is not drained", address = id))
+    ApiError::not_found(message!(NotDrained, "`{address}` is not drained", address = id))
 }
 
 #[cfg(test)]

@@ -7,9 +7,10 @@ use orana_access::Caller;
 use orana_api::drains::{DrainPreview, DrainStatus, StartDrain};
 use orana_api::message;
 use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain};
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::target::DrainTarget;
-use crate::{OperationError, OperationResult, Operations, shorten};
+use crate::Operations;
 
 impl Operations {
     /// Takes all instances of this site out of all lists, for maintenance.
@@ -17,7 +18,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: StartSiteDrain,
-    ) -> OperationResult<DrainStatus> {
+    ) -> ApiResult<DrainStatus> {
         self.check_own_site(&request.name)?;
         let request = StartDrain {
             duration: request.duration,
@@ -34,23 +35,23 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: PreviewSiteDrain,
-    ) -> OperationResult<DrainPreview> {
+    ) -> ApiResult<DrainPreview> {
         self.check_own_site(&request.name)?;
         self.preview(caller, vec![DrainTarget::whole_site()]).await
     }
 
     /// The name protects an operator whose command reaches another site than intended.
-    fn check_own_site(&self, name: &str) -> OperationResult<()> {
+    fn check_own_site(&self, name: &str) -> ApiResult<()> {
         match self.catalog.site() {
             Some(own) if own == name => Ok(()),
-            Some(own) => Err(OperationError::conflict(message!(
+            Some(own) => Err(ApiError::conflict(message!(
                 DrainOtherSite,
                 "this server belongs to the site `{own}`; to drain `{name}`, name a server of that site with \
                  `--context` or `--server`",
                 own = own,
                 name = shorten(&name)
             ))),
-            None => Err(OperationError::conflict(message!(
+            None => Err(ApiError::conflict(message!(
                 DrainUnnamedSite,
                 "this server belongs to no site; start its members with `--site NAME`"
             ))),

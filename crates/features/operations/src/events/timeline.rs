@@ -13,14 +13,15 @@ use orana_core::audit::{AuditCategory, AuditEvent};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{InstanceEvent, State};
+use orana_transport::ApiResult;
 
 use super::deliveries::{DeliveriesQuery, DeliveryRecord};
 use super::member_log::MemberEventsQuery;
 use super::{EventQuery, describe, is_crash, is_protected};
+use crate::Operations;
 use crate::audit::{self, AuditQuery, configs_of};
 use crate::limits::wait_for_turn;
 use crate::search_words::SearchWords;
-use crate::{OperationResult, Operations};
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
 const TROUBLE_EVENTS: [InstanceEvent; 6] = [
@@ -161,7 +162,7 @@ fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
 impl Operations {
     /// Lists the newest events of all types.
     #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
-    pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> OperationResult<Timeline> {
+    pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> ApiResult<Timeline> {
         let pages = self.pages(&request);
         let limit = pages.size()?;
         let now = wall_time();

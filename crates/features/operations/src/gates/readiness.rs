@@ -10,10 +10,11 @@ use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, Snapshot};
 use orana_member::wall_time;
 use orana_state::AccountId;
+use orana_transport::ApiResult;
 
 use super::opener::{is_not_ready, readiness_probe};
+use crate::Operations;
 use crate::inventory::{may_read_details, parse_address};
-use crate::{OperationResult, Operations};
 
 const MAX_REASONS: usize = 10;
 
@@ -55,7 +56,7 @@ impl Operations {
     }
 
     /// Tells whether the instances at an address are serving, and how many of their consumers have a list with them.
-    pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> OperationResult<Readiness> {
+    pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> ApiResult<Readiness> {
         let address = parse_address("address", &request.address)?;
         let snapshot = self.catalog.view(caller).await?;
         let mut found = Vec::from_iter(snapshot.instances_at(&address));

@@ -23,15 +23,16 @@ use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
 use orana_state::State;
 use orana_state::audit::AuditNote;
+use orana_transport::{ApiError, ApiResult};
 
 use super::configs::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::validation;
 use super::versions::{describe_current, etag, text_of};
+use crate::Operations;
 use crate::audit::unless_empty;
 use crate::inventory::describe_protocol_kind;
 use crate::masking::{check_masks, mask_reason, sees_config_secrets};
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_ADDRESSES: usize = 1_000;
 const MAX_LABEL_BYTES: usize = 256;
@@ -46,9 +47,9 @@ pub(super) fn open_release(config: &Config) -> Option<&CanaryRelease> {
     by_address.or_else(|| config.canary_like(&Audience::Label(String::new())))
 }
 
-pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease> {
+pub(super) fn require_release(config: &Config) -> ApiResult<&CanaryRelease> {
     open_release(config).ok_or_else(|| {
-        OperationError::not_found(message!(
+        ApiError::not_found(message!(
             CanaryNotOpen,
             "`{data_id}` has no canary release",
             data_id = config.id.display_data_id()
@@ -57,11 +58,11 @@ pub(super) fn require_release(config: &Config) -> OperationResult<&CanaryRelease
 }
 
 /// A rollout uses the place of the release by address.
-pub(super) fn check_no_rollout(config: &Config) -> OperationResult<()> {
+pub(super) fn check_no_rollout(config: &Config) -> ApiResult<()> {
     if config.staged().is_none() {
         return Ok(());
     }
-    Err(OperationError::conflict(message!(
+    Err(ApiError::conflict(message!(
         RolloutInProgress,
         "a rollout of `{data_id}` is in progress; abort or promote it first, or publish directly",
         data_id = config.id.display_data_id()
@@ -156,7 +157,7 @@ impl PlannedChange {
     }
 
     /// Warns of each canary release that the change ends, and of each whose clients it does not reach.
-    pub(super) fn report_canary_releases(&mut self, state: &State) -> OperationResult<()> {
+    pub(super) fn report_canary_releases(&mut self, state: &State) -> ApiResult<()> {
         let mut ended = BTreeSet::new();
         for write in &self.canary_writes {
             let is_lost = write.audience.as_ref().is_some_and(is_canary) && write.audience != self.promoted;
@@ -187,7 +188,7 @@ impl PlannedChange {
 }
 
 /// The reported addresses that an operator means with `named`.
-fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult<Vec<String>> {
+fn resolve_address(named: &str, listeners: &[ConfigListener]) -> ApiResult<Vec<String>> {
     let reported_by = |is_meant: &dyn Fn(&ConfigListener) -> bool| -> Vec<String> {
         let meant = listeners.iter().filter(|listener| is_meant(listener));
         meant.filter_map(|listener| listener.reported_address.clone()).collect()
@@ -205,7 +206,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     let socket = named.parse::<SocketAddr>().ok();
     let Some(host) = socket.map(|socket| socket.ip()).or(normalized.ip()) else {
         let cause = message!(CanaryNotAnAddress, "`{address}` is not an IP address", address = named);
-        return Err(OperationError::invalid("addresses", cause));
+        return Err(ApiError::invalid("addresses", cause));
     };
     let host = host.to_canonical();
     let is_at_host = |listener: &ConfigListener| listener.address.ip().to_canonical() == host;
@@ -221,7 +222,7 @@ fn resolve_address(named: &str, listeners: &[ConfigListener]) -> OperationResult
     Ok(found)
 }
 
-fn requested_audience(request: &StartCanaryRelease, listeners: &[ConfigListener]) -> OperationResult<Audience> {
+fn requested_audience(request: &StartCanaryRelease, listeners: &[ConfigListener]) -> ApiResult<Audience> {
     let TextList(named) = TextList::split(&request.addresses);
     match request.label.as_deref().map(str::trim) {
         None if (1..=MAX_ADDRESSES).contains(&named.len()) => {
@@ -237,12 +238,12 @@ fn requested_audience(request: &StartCanaryRelease, listeners: &[ConfigListener]
             Some((data_id, value)) if !data_id.is_empty() && label.len() <= MAX_LABEL_BYTES => {
                 Ok(Audience::Label(format!("{}={}", data_id.trim(), value.trim())))
             }
-            _ => Err(OperationError::invalid(
+            _ => Err(ApiError::invalid(
                 "label",
                 message!(CanaryNotALabel, "expected a label such as `zone=canary`"),
             )),
         },
-        _ => Err(OperationError::invalid(
+        _ => Err(ApiError::invalid(
             "addresses",
             message!(
                 CanaryNoAudience,
@@ -318,11 +319,7 @@ pub(super) fn describe_each(
 impl Operations {
     /// Lists the clients of all members that follow a configuration.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    pub async fn list_listeners(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListListeners,
-    ) -> OperationResult<ListenerList> {
+    pub async fn list_listeners(self: &Arc<Self>, caller: &Caller, request: ListListeners) -> ApiResult<ListenerList> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = snapshot.config(&id)?;
         let latest = describe_current(snapshot.state(), &config)?;
@@ -345,7 +342,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: StartCanaryRelease,
-    ) -> OperationResult<CanaryResult> {
+    ) -> ApiResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = snapshot.config(&id)?;
         check_no_rollout(&config)?;
@@ -353,7 +350,7 @@ impl Operations {
         let audience = requested_audience(&request, &receivers)?;
         receivers.retain(|listener| is_selected(&audience, listener));
         if request.content.is_empty() {
-            return Err(OperationError::missing("content"));
+            return Err(ApiError::missing("content"));
         }
         // Selecting other clients for the same ciphertext must keep its data key.
         let open = open_release(&config);
@@ -411,7 +408,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: EndCanaryRelease,
-    ) -> OperationResult<CanaryResult> {
+    ) -> ApiResult<CanaryResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = snapshot.config(&id)?;
         require_release(&config)?;
@@ -429,7 +426,7 @@ impl Operations {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
-fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> OperationResult<ConfigPlan> {
+fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {
         plan.add(

@@ -13,6 +13,7 @@ use orana_core::{NamespaceId, Timestamp};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::RuleIndex;
 use super::configs::next_version;
@@ -22,7 +23,7 @@ use super::undo::{find_change, plan_undo, unknown_change};
 use super::versions::editable_text;
 use crate::expiry::Timer;
 use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
-use crate::{OperationError, OperationResult, Operations, audit, shorten};
+use crate::{Operations, audit};
 
 const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 /// A rule template is planned again if another client has changed one of its texts.
@@ -35,10 +36,10 @@ struct RuleTemplateScope {
     services: Vec<Arc<Service>>,
 }
 
-fn parse_change_id(text: &str) -> OperationResult<Zxid> {
+fn parse_change_id(text: &str) -> ApiResult<Zxid> {
     match text.parse() {
         Ok(revision @ 0..) => Ok(Zxid(revision)),
-        _ => Err(OperationError::invalid(
+        _ => Err(ApiError::invalid(
             "id",
             message!(InvalidChangeId, "expected a change ID"),
         )),
@@ -51,11 +52,11 @@ fn provided_interfaces(
     caller: &Caller,
     name: &str,
     namespace: &str,
-) -> OperationResult<Vec<Arc<Service>>> {
+) -> ApiResult<Vec<Arc<Service>>> {
     let mut services = services_in(snapshot, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
-        return Err(OperationError::not_found(message!(
+        return Err(ApiError::not_found(message!(
             RuleTemplateUnknownApplication,
             "no process of the application `{name}` is registered in the namespace `{namespace}`",
             name = name,
@@ -73,13 +74,13 @@ fn provided_interfaces(
             "`{name}` provides no Dubbo interface; specify the `service` that it calls, or use a drain",
             name = name
         );
-        return Err(OperationError::invalid("application", reason));
+        return Err(ApiError::invalid("application", reason));
     }
     Ok(services)
 }
 
 impl RuleTemplateScope {
-    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> OperationResult<RuleTemplateScope> {
+    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> ApiResult<RuleTemplateScope> {
         let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
         let services = match &request.application {
             Some(name) if ids.is_empty() => provided_interfaces(
@@ -96,10 +97,10 @@ impl RuleTemplateScope {
                         ServiceRef::new(id, &request.namespace, &None).for_change(),
                     )
                 };
-                ids.iter().map(find).collect::<OperationResult<_>>()?
+                ids.iter().map(find).collect::<ApiResult<_>>()?
             }
             _ => {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "service",
                     message!(RuleTemplateNoScope, "specify either `service` or `application`"),
                 ));
@@ -110,7 +111,7 @@ impl RuleTemplateScope {
                 first.id.namespace.clone()
             }
             _ => {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "service",
                     message!(
                         RuleTemplateNoInterface,
@@ -120,7 +121,7 @@ impl RuleTemplateScope {
             }
         };
         if services.iter().any(|service| service.id.namespace != namespace) {
-            return Err(OperationError::field(
+            return Err(ApiError::field(
                 "namespace",
                 "the services are in several namespaces; specify one",
             ));
@@ -128,7 +129,7 @@ impl RuleTemplateScope {
         Ok(RuleTemplateScope { namespace, services })
     }
 
-    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: Timestamp) -> OperationResult<PlannedChange> {
+    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: Timestamp) -> ApiResult<PlannedChange> {
         let services: Vec<_> = self
             .services
             .iter()
@@ -161,7 +162,7 @@ impl RuleTemplateScope {
 
 /// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
 /// name a configuration outside its scopes.
-fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> OperationResult<()> {
+fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
     for config in audit::configs_of(entry) {
         if !snapshot.shows_config(&config) {
             return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
@@ -172,7 +173,7 @@ fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditE
 }
 
 #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
-fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> OperationResult<ChangeDetails> {
+fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
     let state = snapshot.state();
     let entry = find_change(state, id)?;
     if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
@@ -206,7 +207,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ApplyRuleTemplate,
-    ) -> OperationResult<ChangeResult> {
+    ) -> ApiResult<ChangeResult> {
         let user = caller.account().map_or("", |_| caller.name());
         let key = request
             .idempotency_key
@@ -254,21 +255,21 @@ impl Operations {
                 result => return result,
             }
         }
-        Err(OperationError::conflict(message!(
+        Err(ApiError::conflict(message!(
             RulesContested,
             "other clients keep changing these rules; try again"
         )))
     }
 
     /// Shows one change with its differences.
-    pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> OperationResult<ChangeDetails> {
+    pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> ApiResult<ChangeDetails> {
         let id = parse_change_id(&request.id)?;
         describe_change(&self.catalog.view(caller).await?, caller, id)
     }
 
     /// Writes the previous versions again, with their attributes.
     #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
-    pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> OperationResult<ChangeResult> {
+    pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> ApiResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
         let snapshot = self.catalog.view(caller).await?;
         // Before the plan, whose rejections name the configurations.

@@ -10,14 +10,15 @@ use orana_api::configs::{
 };
 use orana_catalog::{Config, ConfigId, Version};
 use orana_state::State;
+use orana_transport::{ApiError, ApiResult};
 
 use super::canary::{describe_each, open_canary_releases};
 use super::config_table::{ConfigRow, ConfigTable};
 use super::drafts::has_draft;
 use super::versions::summarize_config;
+use crate::Operations;
 use crate::masking::{mask_text, sees_config_secrets};
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 /// After this time, a search looks at names only.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_millis(200);
@@ -106,10 +107,10 @@ fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace
 
 impl Operations {
     /// Lists the configurations that are no rules.
-    pub async fn list_configs(self: &Arc<Self>, caller: &Caller, request: ListConfigs) -> OperationResult<ConfigList> {
+    pub async fn list_configs(self: &Arc<Self>, caller: &Caller, request: ListConfigs) -> ApiResult<ConfigList> {
         if request.details == Some(true) && (request.format.is_some() || request.size > Some(MAX_DETAILED_ROWS)) {
             let reason = format!("only a page of at most {MAX_DETAILED_ROWS} rows can have details");
-            return Err(OperationError::field("details", reason));
+            return Err(ApiError::field("details", reason));
         }
         let reader = caller.clone();
         let mut list = self
@@ -123,7 +124,7 @@ impl Operations {
 
     /// Blocks.
     #[expect(clippy::disallowed_methods, reason = "`visible_rows` filters by caller")]
-    fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> OperationResult<ConfigList> {
+    fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> ApiResult<ConfigList> {
         let (state, config_changes) = self.catalog.state_with_config_count();
         let namespace = request.namespace.as_deref();
         let table = self.config_tables.table(&state, config_changes, namespace);

@@ -12,14 +12,14 @@ use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, Tex
 use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::rollouts::rollout_state;
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{canary, validation};
-use crate::inventory::parse_namespace;
+use crate::Operations;
 use crate::masking::sees_config_secrets;
-use crate::{OperationError, OperationResult, Operations};
 
 pub(super) const MAX_DELETIONS: usize = 1_000;
 
@@ -43,7 +43,7 @@ impl Precondition<'_> {
     }
 
     /// Rejects a write that is not based on the present text.
-    pub(super) fn check(self, write: &PlannedWrite, caller: &Caller) -> OperationResult<()> {
+    pub(super) fn check(self, write: &PlannedWrite, caller: &Caller) -> ApiResult<()> {
         let tag = write.before.as_ref().map(|_| etag(write.changed));
         // A configuration with only a canary release has a tag, but no version for all clients.
         let has_own_tag = matches!(self, Precondition::Matches(known) if known == etag(write.changed));
@@ -51,7 +51,7 @@ impl Precondition<'_> {
             return Ok(());
         }
         let present = text_of(write.before.as_ref());
-        let replaced = OperationError::from(CatalogError::Replaced(write.id.display_data_id()));
+        let replaced = ApiError::from(CatalogError::Replaced(write.id.display_data_id()));
         Err(Problem {
             current: Some(CurrentContent {
                 content: visible_content(write.before.as_ref(), sees_config_secrets(caller, &write.id)),
@@ -68,7 +68,7 @@ impl Precondition<'_> {
     }
 }
 
-fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
+fn config_id(path: &ConfigPath) -> ApiResult<ConfigId> {
     match path {
         ConfigPath::Config(name) => Ok(ConfigId::from_name(name)?),
         ConfigPath::Rule(data_id) => Some(ConfigId::of_rule(&NamespaceId::public(), data_id)?)
@@ -76,13 +76,13 @@ fn config_id(path: &ConfigPath) -> OperationResult<ConfigId> {
             .ok_or_else(|| {
                 let expected = "expected `APPLICATION` or `INTERFACE:VERSION:GROUP`, then `.configurators`, \
                             `.condition-router` or `.tag-router`";
-                OperationError::field("data_id", expected)
+                ApiError::field("data_id", expected)
             }),
     }
 }
 
-fn missing(id: &ConfigId) -> OperationError {
-    OperationError::not_found(message!(
+fn missing(id: &ConfigId) -> ApiError {
+    ApiError::not_found(message!(
         UnknownConfig,
         "there is no configuration `{data_id}` in the group `{group}` of the namespace `{namespace}`",
         data_id = id.display_data_id(),
@@ -116,9 +116,9 @@ fn requested_version(present: Option<&Version>, request: &mut PutConfig) -> Vers
 }
 
 /// Checks the precondition, and plans the one write of the request.
-pub(super) fn plan_put(config: &Config, mut request: PutConfig, caller: &Caller) -> OperationResult<PlannedChange> {
+pub(super) fn plan_put(config: &Config, mut request: PutConfig, caller: &Caller) -> ApiResult<PlannedChange> {
     if request.content.is_empty() {
-        return Err(OperationError::missing("content"));
+        return Err(ApiError::missing("content"));
     }
     let mut version = requested_version(config.version(), &mut request);
     // Publishing the canary's content is a manual promotion, and this request has no way to send a data key.
@@ -135,7 +135,7 @@ pub(super) fn plan_put(config: &Config, mut request: PutConfig, caller: &Caller)
         (None, _) if request.dry_run => {}
         (None, _) => {
             let detail = "send the ETag of the content as `If-Match`, or `If-None-Match: *` to create it";
-            return Err(OperationError::new(ProblemCode::PreconditionRequired, detail));
+            return Err(ApiError::new(ProblemCode::PreconditionRequired, detail));
         }
     }
     let mut change = PlannedChange::new(AuditEvent::ConfigPublished(config.id.to_name()), vec![write]);
@@ -145,7 +145,7 @@ pub(super) fn plan_put(config: &Config, mut request: PutConfig, caller: &Caller)
 }
 
 /// Adds the deletion of a configuration and of all its releases.
-fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<()> {
+fn add_deletion(change: &mut PlannedChange, config: &Config) -> ApiResult<()> {
     if !config.exists() {
         return Err(missing(&config.id));
     }
@@ -156,7 +156,7 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> OperationResult<
 impl Operations {
     /// Shows a configuration with its listeners.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> OperationResult<api::Config> {
+    pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> ApiResult<api::Config> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = snapshot.config(&id)?;
         if !config.exists() {
@@ -203,7 +203,7 @@ impl Operations {
     }
 
     /// Checks and writes a configuration.
-    pub async fn put_config(self: &Arc<Self>, caller: &Caller, request: PutConfig) -> OperationResult<WrittenConfig> {
+    pub async fn put_config(self: &Arc<Self>, caller: &Caller, request: PutConfig) -> ApiResult<WrittenConfig> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = snapshot.config(&id)?;
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone());
@@ -226,11 +226,7 @@ impl Operations {
     }
 
     /// Deletes a configuration, and ends its canary releases.
-    pub async fn delete_config(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: DeleteConfig,
-    ) -> OperationResult<ChangeResult> {
+    pub async fn delete_config(self: &Arc<Self>, caller: &Caller, request: DeleteConfig) -> ApiResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = snapshot.config(&id)?;
         let mut change = PlannedChange::new(AuditEvent::ConfigsDeleted(vec![id.to_name()]), Vec::new());
@@ -243,11 +239,7 @@ impl Operations {
     }
 
     /// Deletes several configurations as one change, which one undo reverses.
-    pub async fn delete_configs(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: DeleteConfigs,
-    ) -> OperationResult<ChangeResult> {
+    pub async fn delete_configs(self: &Arc<Self>, caller: &Caller, request: DeleteConfigs) -> ApiResult<ChangeResult> {
         if let Some(min_age) = request.unused_revisions_older_than {
             return self.prune_revisions(caller, request, min_age).await;
         }
@@ -257,13 +249,13 @@ impl Operations {
                 "expected 1 to {count} configurations",
                 count = MAX_DELETIONS
             );
-            return Err(OperationError::invalid("configs", cause));
+            return Err(ApiError::invalid("configs", cause));
         }
         let namespace = parse_namespace("namespace", &request.namespace)?;
         let mut ids = BTreeSet::new();
         for name in &request.configs {
             let Some((group, data_id)) = name.split_once('/') else {
-                return Err(OperationError::field("configs", "expected `GROUP/DATA_ID`"));
+                return Err(ApiError::field("configs", "expected `GROUP/DATA_ID`"));
             };
             ids.insert(ConfigId::new(&namespace, group, data_id)?);
         }
@@ -284,7 +276,7 @@ impl Operations {
         caller: &Caller,
         path: &ConfigPath,
         access: Access,
-    ) -> OperationResult<(Snapshot, ConfigId)> {
+    ) -> ApiResult<(Snapshot, ConfigId)> {
         let id = config_id(path)?;
         let snapshot = self.catalog.view(caller).await?;
         snapshot.check_config(caller, &id, access)?;

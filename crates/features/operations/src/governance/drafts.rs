@@ -12,10 +12,11 @@ use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
+use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
+use crate::Operations;
 use crate::limits::wait_for_turn;
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
@@ -67,7 +68,7 @@ fn write(caller: &Caller, name: &str, data: Option<Vec<u8>>) -> Command {
 }
 
 /// Checks that there is room for the draft with this name.
-fn check_room(state: &State, name: &str) -> OperationResult<()> {
+fn check_room(state: &State, name: &str) -> ApiResult<()> {
     let others: Vec<&str> = state
         .record_names(Area::Drafts, &[])
         .filter(|other| *other != name)
@@ -77,7 +78,7 @@ fn check_room(state: &State, name: &str) -> OperationResult<()> {
         .filter(|other| other.lines().last() == name.lines().last())
         .count();
     if others.len() >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             TooManyDrafts,
             "you have {own} of {all} drafts; publish or discard some",
             own = own,
@@ -104,7 +105,7 @@ pub(crate) fn old_drafts(state: &State, now: Timestamp) -> Vec<RecordWrite> {
 impl Operations {
     /// Shows the caller's draft of a configuration, and its other editors.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> OperationResult<DraftStatus> {
+    pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> ApiResult<DraftStatus> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let state = snapshot.state();
         let own = record_name(state, &id, &author_of(caller));
@@ -124,10 +125,10 @@ impl Operations {
 
     /// Saves a draft.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> OperationResult<Written> {
+    pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> ApiResult<Written> {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
         if request.content.is_empty() {
-            return Err(OperationError::missing("content"));
+            return Err(ApiError::missing("content"));
         }
         let draft = DraftRecord {
             content: request.content,
@@ -135,7 +136,7 @@ impl Operations {
         };
         let data = draft.to_bytes();
         if data.len() > MAX_DRAFT_BYTES {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "content",
                 message!(
                     DraftTooLarge,
@@ -155,7 +156,7 @@ impl Operations {
     }
 
     /// Discards the caller's draft.
-    pub async fn delete_draft(self: &Arc<Self>, caller: &Caller, request: DeleteDraft) -> OperationResult<Written> {
+    pub async fn delete_draft(self: &Arc<Self>, caller: &Caller, request: DeleteDraft) -> ApiResult<Written> {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.discard_draft(caller, &id).await?;
         Ok(Written {
@@ -165,7 +166,7 @@ impl Operations {
 
     /// Removes the draft of the caller, if it has one.
     #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
-    pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> OperationResult<()> {
+    pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> ApiResult<()> {
         let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
         if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {
             self.member.propose(write(caller, &name, None)).await?;

@@ -9,12 +9,12 @@ use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, Unevaluat
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
 use orana_core::{Address, ServiceUrl};
+use orana_transport::{ApiError, ApiResult};
 
 use super::caller_effects::{CallerEffects, settings_of};
 use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
 use super::rule_subject_of;
 use super::tried_methods::tried_methods;
-use crate::{OperationError, OperationResult};
 
 /// The time that the dry runs of one request may take.
 pub(crate) const DRY_RUN_TIME: Duration = Duration::from_secs(3);
@@ -99,7 +99,7 @@ pub(super) async fn explain(
     registry: &RegistrySnapshot<'_>,
     consumer: &RoutedConsumer,
     method: &str,
-) -> OperationResult<Explanation> {
+) -> ApiResult<Explanation> {
     // Dubbo changes these parameters when it registers the URL of a consumer.
     let host = consumer.url.host().unwrap_or_default();
     let url = consumer
@@ -111,7 +111,7 @@ pub(super) async fn explain(
         .build();
     match consumer.wildcard_subject() {
         Some(subject) => explain_wildcard_call(registry, &url, &subject, method).await,
-        None => registry.explain(&url, method).await.map_err(OperationError::internal),
+        None => registry.explain(&url, method).await.map_err(ApiError::internal),
     }
 }
 
@@ -123,7 +123,7 @@ async fn explain_wildcard_call(
     consumer: &ServiceUrl,
     wildcard_subject: &str,
     method: &str,
-) -> OperationResult<Explanation> {
+) -> ApiResult<Explanation> {
     let service_subject = rule_subject(&registry.service);
     let document = |key: &str| {
         let (subject, kind) = rule_subject_of(key);
@@ -140,7 +140,7 @@ async fn explain_wildcard_call(
         rule_urls: registry.rule_urls.clone(),
         document: &document,
     };
-    let mut explanation = view.explain(consumer, method).await.map_err(OperationError::internal)?;
+    let mut explanation = view.explain(consumer, method).await.map_err(ApiError::internal)?;
     explanation.notes.push(format!(
         "this is an estimate: the consumer asks for `{wildcard_subject}`, so it may also call other services, and its \
          client may read service rules only under that name"
@@ -200,7 +200,7 @@ pub(crate) async fn evaluate(
     service: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
-) -> OperationResult<RuleEvaluation> {
+) -> ApiResult<RuleEvaluation> {
     let registry = service.registry(rules);
     let methods = tried_methods(service, &[&registry]);
     let mut decision = RuleEvaluation::default();
@@ -255,7 +255,7 @@ pub(crate) async fn strands_consumers(
     drained: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
-) -> OperationResult<bool> {
+) -> ApiResult<bool> {
     let before = service.registry(rules);
     let after = drained.registry(rules);
     let methods = tried_methods(service, &[&before]);
@@ -314,7 +314,7 @@ impl<'a> RuleComparison<'a> {
         service: &RoutedService,
         present: &RuleSource<'_>,
         planned: &RuleSource<'_>,
-    ) -> OperationResult<()> {
+    ) -> ApiResult<()> {
         self.services += 1;
         let needs_names = service.routes_by_application(present) || service.routes_by_application(planned);
         let mut recent = Vec::new();

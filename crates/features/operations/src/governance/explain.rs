@@ -13,12 +13,13 @@ use orana_api::message;
 use orana_catalog::Instance;
 use orana_core::Address;
 use orana_member::wall_time;
+use orana_transport::{ApiError, ApiResult};
 
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use super::{ServiceClauses, dry_run};
+use crate::Operations;
 use crate::inventory::{ServiceRef, find_service};
 use crate::masking::{mask_url, sees_service_secrets};
-use crate::{OperationError, OperationResult, Operations};
 
 /// The registered consumer with this name or application, or else one that stands in.
 fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {
@@ -52,9 +53,9 @@ fn stage_kind(name: &str) -> RoutingStageKind {
     }
 }
 
-fn not_a_dubbo_interface() -> OperationError {
+fn not_a_dubbo_interface() -> ApiError {
     let cause = message!(NoDubboInterface, "rules apply to Dubbo interfaces only");
-    OperationError::invalid("id", cause)
+    ApiError::invalid("id", cause)
 }
 
 /// The call that was explained.
@@ -118,11 +119,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
 
 impl Operations {
     /// Returns the provider and rule URLs of a Dubbo interface.
-    pub async fn service_urls(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetServiceUrls,
-    ) -> OperationResult<ServiceUrls> {
+    pub async fn service_urls(self: &Arc<Self>, caller: &Caller, request: GetServiceUrls) -> ApiResult<ServiceUrls> {
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
@@ -146,11 +143,7 @@ impl Operations {
     }
 
     /// Shows the providers that a consumer reaches, and why.
-    pub async fn explain_call(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ExplainCall,
-    ) -> OperationResult<CallExplanation> {
+    pub async fn explain_call(self: &Arc<Self>, caller: &Caller, request: ExplainCall) -> ApiResult<CallExplanation> {
         let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,

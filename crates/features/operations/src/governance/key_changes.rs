@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::{Message, message};
+use orana_transport::shorten;
 use saphyr_parser::{Event, Parser};
 
 use super::syntax::MAX_CHECKED_BYTES;
-use crate::shorten;
 
 /// Of each kind.
 const MAX_WARNINGS: usize = 10;

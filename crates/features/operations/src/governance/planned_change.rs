@@ -16,15 +16,16 @@ use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
+use orana_transport::{ApiError, ApiResult};
 
 use super::dry_run::{DRY_RUN_TIME, RuleComparison};
 use super::key_changes::{KeyChanges, compare_keys};
 use super::versions::{content_size, etag, text_of, unified_diff};
 use super::{clauses, governs, legacy_rules, unknown_methods, validation};
+use crate::Operations;
 use crate::expiry::Timer;
 use crate::inventory::{check_not_stray, hidden_application_caution, services_in};
 use crate::masking::{check_masks, sees_config_secrets};
-use crate::{OperationError, OperationResult, Operations};
 
 /// The change of one configuration. `None` stands for one that does not exist.
 #[derive(Clone, Debug, PartialEq)]
@@ -91,7 +92,7 @@ impl PlannedWrite {
         }
     }
 
-    fn check_masks(&self) -> OperationResult<Option<Message>> {
+    fn check_masks(&self) -> ApiResult<Option<Message>> {
         check_masks(
             &self.id.display_data_id(),
             &text_of(self.before.as_ref()),
@@ -153,7 +154,7 @@ impl PlannedChange {
         state: &State,
         services: &[Arc<Service>],
         author: Author<'_>,
-    ) -> OperationResult<()> {
+    ) -> ApiResult<()> {
         for write in &self.writes {
             let config_write = ConfigWrite {
                 id: write.id.clone(),
@@ -177,10 +178,10 @@ impl PlannedChange {
     }
 
     /// Checks size and syntax, and collects the warnings.
-    fn validate(&mut self) -> OperationResult<()> {
+    fn validate(&mut self) -> ApiResult<()> {
         let bytes: usize = self.writes.iter().map(|write| content_size(write.after.as_ref())).sum();
         if self.writes.len() > 1 && bytes > MAX_CONFIG_BYTES {
-            return Err(OperationError::new(
+            return Err(ApiError::new(
                 ProblemCode::PayloadTooLarge,
                 message!(
                     ChangeTooLarge,
@@ -213,7 +214,7 @@ impl PlannedChange {
 
 impl Operations {
     /// Checks that configs still have these revisions. A change without writes has no command that would check it.
-    async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> OperationResult<()> {
+    async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> ApiResult<()> {
         self.catalog.catch_up().await?;
         let snapshot = self.catalog.view(caller).await?;
         for (id, changed) in bases {
@@ -232,7 +233,7 @@ impl Operations {
         caller: &Caller,
         mut change: PlannedChange,
         options: &ChangeOptions,
-    ) -> OperationResult<ChangeResult> {
+    ) -> ApiResult<ChangeResult> {
         let bases = Vec::from_iter(change.writes.iter().map(|write| (write.id.clone(), write.changed)));
         // A viewer could otherwise guess a masked value by trying content until the diff is empty.
         if change.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
@@ -273,7 +274,7 @@ impl Operations {
             self.confirm_unchanged(caller, &bases).await?;
         } else if !options.dry_run {
             if let Some(due_at) = revert_at {
-                let name = random_text().map_err(OperationError::internal)?;
+                let name = random_text().map_err(ApiError::internal)?;
                 plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));
             }
             let note = AuditNote::new(change.event, options.reason.as_deref());
@@ -304,7 +305,7 @@ impl Operations {
         snapshot: &Snapshot,
         change: &mut PlannedChange,
         options: &ChangeOptions,
-    ) -> OperationResult<Option<ChangeEffect>> {
+    ) -> ApiResult<Option<ChangeEffect>> {
         let rules: Vec<&PlannedWrite> = change.writes.iter().filter(|write| write.id.is_rule()).collect();
         if rules.is_empty() {
             return Ok(None);

@@ -9,15 +9,16 @@ use orana_api::configs::PromoteCanaryRelease;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Config, ConfigPatch};
 use orana_core::audit::AuditEvent;
+use orana_transport::{ApiError, ApiResult};
 
 use super::canary::require_release;
 use super::configs::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::validation::syntax_of;
 use super::versions::etag;
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
-fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Caller) -> OperationResult<PlannedChange> {
+fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Caller) -> ApiResult<PlannedChange> {
     let data_id = config.id.display_data_id();
     let release = require_release(config)?;
     if let Some(known) = &request.canary_etag
@@ -28,7 +29,7 @@ fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Call
             "the canary release of `{data_id}` has changed; review it again",
             data_id = data_id
         );
-        return Err(OperationError::new(ProblemCode::PreconditionFailed, cause));
+        return Err(ApiError::new(ProblemCode::PreconditionFailed, cause));
     }
 
     let mut patch = ConfigPatch::default();
@@ -39,7 +40,7 @@ fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Call
     if let Some(known) = &request.if_match {
         Precondition::Matches(known).check(&write, caller)?;
     } else if config.changed > release.stored.created {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             CanaryOutdated,
             "`{data_id}` was published again during its canary release; merge both, or send `If-Match` to overwrite it",
             data_id = data_id
@@ -65,7 +66,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: PromoteCanaryRelease,
-    ) -> OperationResult<ChangeResult> {
+    ) -> ApiResult<ChangeResult> {
         // A viewer may ask for a dry run. `publish` checks the permission to write.
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let change = plan_promotion(&snapshot.config(&id)?, &request, caller)?;

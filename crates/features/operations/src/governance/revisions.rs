@@ -11,15 +11,15 @@ use orana_api::{Message, TimeSpan, message};
 use orana_catalog::{ConfigId, MAX_CONFIG_BYTES, Snapshot};
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::configs::MAX_DELETIONS;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::content_size;
-use crate::inventory::parse_namespace;
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 /// The deletions of as many of the `unused` revisions as fit into one change, among those that the caller may delete.
-fn plan_pruning(snapshot: &Snapshot, caller: &Caller, unused: &[ConfigId]) -> OperationResult<Vec<PlannedWrite>> {
+fn plan_pruning(snapshot: &Snapshot, caller: &Caller, unused: &[ConfigId]) -> ApiResult<Vec<PlannedWrite>> {
     let permitted = unused
         .iter()
         .filter(|id| id.is_writable(&[], caller) && snapshot.shows_content(caller, id));
@@ -43,10 +43,10 @@ impl Operations {
         caller: &Caller,
         request: DeleteConfigs,
         min_age: TimeSpan,
-    ) -> OperationResult<ChangeResult> {
+    ) -> ApiResult<ChangeResult> {
         if !request.configs.is_empty() {
             let reason = "specify either `configs` or `unused_revisions_older_than`";
-            return Err(OperationError::field("configs", reason));
+            return Err(ApiError::field("configs", reason));
         }
         let namespace = parse_namespace("namespace", &request.namespace)?;
         if !caller.may_use_namespace(&namespace) {
@@ -66,10 +66,7 @@ impl Operations {
 
     /// A warning for each revision that `writes` delete while an instance names it.
     #[expect(clippy::disallowed_methods, reason = "names only configs that the caller may write")]
-    pub(super) async fn warn_of_used_revisions(
-        self: &Arc<Self>,
-        writes: &[PlannedWrite],
-    ) -> OperationResult<Vec<Message>> {
+    pub(super) async fn warn_of_used_revisions(self: &Arc<Self>, writes: &[PlannedWrite]) -> ApiResult<Vec<Message>> {
         let deletions = writes
             .iter()
             .filter(|write| write.after.is_none() && write.id.may_be_metadata_document());

@@ -27,22 +27,24 @@ use orana_api::rollouts::{
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history};
 use orana_state::State;
+use orana_transport::{ApiError, ApiResult};
 
-pub(super) use self::record::rollout_state;
-pub(crate) use self::record::stopped_rollouts;
 use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
 use self::transition::Transition;
 use super::versions::{text_of, unified_diff};
+use crate::Operations;
 use crate::masking::{mask_text, sees_config_secrets};
-use crate::{OperationError, OperationResult, Operations};
+
+pub(super) use self::record::rollout_state;
+pub(crate) use self::record::stopped_rollouts;
 
 const MAX_LISTED: usize = 1_000;
 /// The leader may record a check while an operator's action is on its way.
 const MAX_ATTEMPTS: usize = 8;
 
-fn open(state: &State, id: &ConfigId) -> OperationResult<OpenRollout> {
+fn open(state: &State, id: &ConfigId) -> ApiResult<OpenRollout> {
     OpenRollout::read(state, id)?.ok_or_else(|| {
-        OperationError::not_found(message!(
+        ApiError::not_found(message!(
             UnknownRollout,
             "`{data_id}` has had no rollout in the past week",
             data_id = id.display_data_id()
@@ -50,9 +52,9 @@ fn open(state: &State, id: &ConfigId) -> OperationResult<OpenRollout> {
     })
 }
 
-fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> OperationResult<Transition> {
+fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> ApiResult<Transition> {
     if !rollout.state.is_active() || request.id.is_some_and(|id| id != rollout.id) {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             RolloutEnded,
             "this rollout of `{data_id}` has ended",
             data_id = rollout.config.data_id
@@ -61,7 +63,7 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> Operation
     Ok(match request.action {
         RolloutAction::Pause => Transition::Pause(message!(RolloutPausedByOperator, "an operator paused it")),
         RolloutAction::Resume if rollout.state != RolloutState::Paused => {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 RolloutNotPaused,
                 "the rollout of `{data_id}` is not paused",
                 data_id = rollout.config.data_id
@@ -75,7 +77,7 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> Operation
 }
 
 /// The content before the rollout and its new content, if the history still has the latter.
-fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> OperationResult<Option<[String; 2]>> {
+fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> ApiResult<Option<[String; 2]>> {
     let mut changes = canary_history(state, id)?.into_iter();
     let own = changes.find(|change| matches!(change.audience, Audience::Stage(_)) && change.zxid.0 > record.rollout.id);
     let base = history(state, id)?
@@ -88,11 +90,7 @@ fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> OperationRe
 impl Operations {
     /// Shows the latest rollout of a config.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    pub async fn get_rollout(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetRollout,
-    ) -> OperationResult<RolloutDetails> {
+    pub async fn get_rollout(self: &Arc<Self>, caller: &Caller, request: GetRollout) -> ApiResult<RolloutDetails> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let open = open(snapshot.state(), &id)?;
         let mut details = RolloutDetails {
@@ -112,11 +110,7 @@ impl Operations {
 
     /// Lists the rollouts that are in progress or have ended in the past week.
     #[expect(clippy::disallowed_methods, reason = "`shows_content` filters by caller")]
-    pub async fn list_rollouts(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListRollouts,
-    ) -> OperationResult<RolloutList> {
+    pub async fn list_rollouts(self: &Arc<Self>, caller: &Caller, request: ListRollouts) -> ApiResult<RolloutList> {
         let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
@@ -142,15 +136,15 @@ impl Operations {
     }
 
     /// Pauses, resumes, advances, promotes or aborts a rollout.
-    pub async fn change_rollout(self: &Arc<Self>, caller: &Caller, request: ChangeRollout) -> OperationResult<Rollout> {
+    pub async fn change_rollout(self: &Arc<Self>, caller: &Caller, request: ChangeRollout) -> ApiResult<Rollout> {
         self.retry_on_conflict(|| self.try_change_rollout(caller, &request))
             .await
     }
 
     /// Repeats an operator's action that lost to a write of the controller, which also updates ended rollouts.
-    async fn retry_on_conflict<T, F>(&self, attempt: impl Fn() -> F) -> OperationResult<T>
+    async fn retry_on_conflict<T, F>(&self, attempt: impl Fn() -> F) -> ApiResult<T>
     where
-        F: Future<Output = OperationResult<T>>,
+        F: Future<Output = ApiResult<T>>,
     {
         let mut attempts = 1;
         loop {
@@ -165,11 +159,7 @@ impl Operations {
     }
 
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    async fn try_change_rollout(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: &ChangeRollout,
-    ) -> OperationResult<Rollout> {
+    async fn try_change_rollout(self: &Arc<Self>, caller: &Caller, request: &ChangeRollout) -> ApiResult<Rollout> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let mut open = open(snapshot.state(), &id)?;
         let transition = requested_transition(&open.current(), request)?;

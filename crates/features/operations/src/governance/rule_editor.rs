@@ -4,10 +4,10 @@
 use std::fmt;
 
 use orana_api::message;
+use orana_transport::ApiError;
 use orana_wire::rule::yaml::{self, YamlEntry, YamlValue};
 
 use super::rule_value::RuleValue;
-use crate::OperationError;
 
 /// The top-level lists of the three kinds of rules.
 const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
@@ -35,8 +35,8 @@ impl fmt::Display for EditRejection {
 }
 
 impl EditRejection {
-    pub(super) fn into_error(self, key: &str) -> OperationError {
-        OperationError::conflict(message!(
+    pub(super) fn into_error(self, key: &str) -> ApiError {
+        ApiError::conflict(message!(
             RuleLayout,
             "cannot change `{key}`, because {reason}; edit its content instead",
             key = key,

@@ -10,12 +10,13 @@ use orana_core::{NamespaceId, ServiceUrl, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
+use orana_transport::ApiResult;
 
 use super::routed_service::{
     RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, rule_subject, unresponsive_consumers,
 };
 use super::rule_value::RuleValue;
-use crate::{OperationResult, Operations};
+use crate::Operations;
 
 /// The ends of the keys of the rules that change what a consumer reaches.
 pub(super) const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
@@ -270,7 +271,7 @@ impl RuleIndex {
 
 impl Operations {
     #[expect(clippy::disallowed_methods, reason = "a shared cache, which `find_rules` filters")]
-    pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> OperationResult<Arc<RuleIndex>> {
+    pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> ApiResult<Arc<RuleIndex>> {
         let state = snapshot.state().clone();
         let config_changes = snapshot.config_changes;
         self.blocking(move |operations| Ok(Arc::new(operations.rules.index(state, config_changes))))

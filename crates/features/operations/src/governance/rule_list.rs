@@ -7,15 +7,16 @@ use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
 use orana_catalog::{ConfigId, Service, Snapshot};
 use orana_core::{NamespaceId, ServiceSelector};
+use orana_transport::ApiResult;
 
 use super::clause_origins::add_authors;
 use super::routed_service::rule_subject;
 use super::rule_value::RuleValue;
 use super::versions::summarize_config;
 use super::{RuleIndex, clauses, governs, rule_subject_of, validation};
+use crate::Operations;
 use crate::inventory::{ServiceRef, find_service};
 use crate::search_words::SearchWords;
-use crate::{OperationResult, Operations};
 
 /// A rule with its state, before the cost of its row is spent.
 pub(crate) struct FoundRule {
@@ -156,7 +157,7 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
 
 impl Operations {
     /// Lists the rules.
-    pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> OperationResult<RuleList> {
+    pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> ApiResult<RuleList> {
         let snapshot = self.catalog.view(caller).await?;
         let scope = match (&request.service, &request.application) {
             (Some(id), _) => Some(vec![find_service(

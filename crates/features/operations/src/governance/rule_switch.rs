@@ -8,6 +8,7 @@ use orana_api::message;
 use orana_api::rules::SwitchRule;
 use orana_catalog::{Access, ConfigId};
 use orana_core::audit::AuditEvent;
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::configs::next_version;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
@@ -15,15 +16,14 @@ use super::rule_editor::set_field;
 use super::rule_index::ROUTING_KINDS;
 use super::rule_subject_of;
 use super::versions::editable_text;
-use crate::inventory::parse_namespace;
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 impl Operations {
     /// Switches a rule document off or on.
     ///
     /// # Errors
     /// If there is no such override, route or tag rule, or if its layout allows no safe edit.
-    pub async fn switch_rule(self: &Arc<Self>, caller: &Caller, request: SwitchRule) -> OperationResult<ChangeResult> {
+    pub async fn switch_rule(self: &Arc<Self>, caller: &Caller, request: SwitchRule) -> ApiResult<ChangeResult> {
         let key = &request.data_id;
         let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
         let id = ConfigId::of_rule(&namespace, key)?;
@@ -37,7 +37,7 @@ impl Operations {
                 "there is no rule `{key}` that can be enabled or disabled",
                 key = key
             );
-            return Err(OperationError::not_found(cause));
+            return Err(ApiError::not_found(cause));
         };
         let text = set_field(
             editable_text(&id, Some(present))?,

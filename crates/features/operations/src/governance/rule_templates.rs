@@ -15,10 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use orana_api::changes::{ApplyRuleTemplate, LoadBalancer};
 use orana_api::{Message, message};
 use orana_state::Address;
+use orana_transport::{ApiError, ApiResult};
 
 use super::routed_service::{RoutedProvider, RoutedService, RuleSource};
 use super::rule_value::RuleValue;
-use crate::{OperationError, OperationResult};
 use documents::{DocumentEditor, ItemEdit, RuleKind, RuleSubject, quote};
 use template::{RuleTemplate, items};
 
@@ -46,7 +46,7 @@ pub(super) fn plan_rule_template<'a>(
     request: &'a ApplyRuleTemplate,
     services: &'a [RoutedService],
     rules: &'a RuleSource<'a>,
-) -> OperationResult<RuleTemplatePlan> {
+) -> ApiResult<RuleTemplatePlan> {
     let is_wanted = |provider: &&RoutedProvider| {
         request
             .application
@@ -116,7 +116,7 @@ impl RuleTemplatePlanner<'_> {
     }
 
     /// The instances that `addresses` or `where` select. A host stands for all of its instances.
-    fn selected(&self) -> OperationResult<BTreeSet<String>> {
+    fn selected(&self) -> ApiResult<BTreeSet<String>> {
         let mut selected = BTreeSet::new();
         for text in items(&self.request.address)
             .iter()
@@ -130,7 +130,7 @@ impl RuleTemplatePlanner<'_> {
                 // A rule can outlive its instance.
                 selected.insert(text.clone());
             } else {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "addresses",
                     message!(
                         RuleTemplateUnknownAddress,
@@ -142,7 +142,7 @@ impl RuleTemplatePlanner<'_> {
         }
         if let Some(condition) = &self.request.condition {
             let Some((key, value)) = condition.split_once('=') else {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "where",
                     message!(RuleTemplateBadCondition, "expected `PARAMETER=VALUE`"),
                 ));
@@ -150,7 +150,7 @@ impl RuleTemplatePlanner<'_> {
             selected.extend(self.addresses_where(|provider| provider.url.parameter(key.trim()) == Some(value.trim())));
         }
         if selected.is_empty() {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "addresses",
                 message!(
                     RuleTemplateNoSelection,
@@ -163,27 +163,27 @@ impl RuleTemplatePlanner<'_> {
 
     /// In the document of an application, `side: consumer` means its own outgoing calls. So a setting for its
     /// callers is written for each of its services.
-    fn edit_services(&mut self, edit: &ItemEdit<'_>) -> OperationResult<()> {
+    fn edit_services(&mut self, edit: &ItemEdit<'_>) -> ApiResult<()> {
         for service in self.services {
             self.editor.edit(RuleSubject::Service(&service.key), edit)?;
         }
         Ok(())
     }
 
-    fn set_weight(&mut self, weight: Option<u32>) -> OperationResult<()> {
+    fn set_weight(&mut self, weight: Option<u32>) -> ApiResult<()> {
         let addresses = self.selected()?;
         let weights = addresses.iter().filter_map(|address| Some((address.clone(), weight?)));
         self.replace_weights(Some(&addresses), weights.collect())
     }
 
-    fn share(&mut self, percent: Option<u32>) -> OperationResult<()> {
+    fn share(&mut self, percent: Option<u32>) -> ApiResult<()> {
         let Some(percent) = percent else {
             return self.replace_weights(None, Vec::new());
         };
         let chosen = self.selected()?;
         let others = &self.addresses_where(|provider| provider.is_listed) - &chosen;
         if others.is_empty() {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "addresses",
                 message!(
                     RuleTemplateAllSelected,
@@ -202,11 +202,7 @@ impl RuleTemplatePlanner<'_> {
     }
 
     /// Removes the weights of the addresses in `replaced`, or all if that is `None`, and adds `weights`.
-    fn replace_weights(
-        &mut self,
-        replaced: Option<&BTreeSet<String>>,
-        weights: Vec<(String, u32)>,
-    ) -> OperationResult<()> {
+    fn replace_weights(&mut self, replaced: Option<&BTreeSet<String>>, weights: Vec<(String, u32)>) -> ApiResult<()> {
         if self.providers.iter().any(|provider| provider.is_warming_up) {
             self.warnings.push(message!(
                 RuleTemplateWarmingUp,
@@ -233,23 +229,23 @@ impl RuleTemplatePlanner<'_> {
         }
     }
 
-    fn set_balance(&mut self, balancer: Option<LoadBalancer>) -> OperationResult<()> {
+    fn set_balance(&mut self, balancer: Option<LoadBalancer>) -> ApiResult<()> {
         let value = balancer.map(|balancer| quote(&balancer.to_string()));
         self.set_parameter("loadbalance", value, "type: balancing\nenabled: true\n")
     }
 
-    fn set_number(&mut self, name: &str, number: Option<u32>) -> OperationResult<()> {
+    fn set_number(&mut self, name: &str, number: Option<u32>) -> ApiResult<()> {
         self.set_parameter(name, number.map(|number| number.to_string()), "")
     }
 
     /// Sets a parameter for all consumers. `value` is YAML, and `head` the first lines of the item.
-    fn set_parameter(&mut self, name: &str, value: Option<String>, head: &str) -> OperationResult<()> {
+    fn set_parameter(&mut self, name: &str, value: Option<String>, head: &str) -> ApiResult<()> {
         let is_method_letter = |letter: char| letter.is_alphanumeric() || "_$".contains(letter);
         let key = match self.request.method.as_deref() {
             None | Some("") => name.to_owned(),
             Some(method) if method.chars().all(is_method_letter) => format!("{method}.{name}"),
             Some(_) => {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "method",
                     message!(RuleTemplateBadMethod, "expected the name of a method"),
                 ));
@@ -263,7 +259,7 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn disable(&mut self) -> OperationResult<()> {
+    fn disable(&mut self) -> ApiResult<()> {
         let addresses = self.selected()?;
         let mut added = Vec::new();
         if !self.request.remove {
@@ -289,13 +285,13 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn restrict_access(&mut self, allow: &[String], deny: &[String]) -> OperationResult<()> {
+    fn restrict_access(&mut self, allow: &[String], deny: &[String]) -> ApiResult<()> {
         let mut added = Vec::new();
         if !self.request.remove {
             added.extend(barring_condition("allow", "!=", allow)?);
             added.extend(barring_condition("deny", "=", deny)?);
             if added.is_empty() {
-                return Err(OperationError::invalid(
+                return Err(ApiError::invalid(
                     "allow",
                     message!(RuleTemplateNoHosts, "specify hosts in `allow` or `deny`"),
                 ));
@@ -314,7 +310,7 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn route(&mut self, when: &str, then: Option<&str>) -> OperationResult<()> {
+    fn route(&mut self, when: &str, then: Option<&str>) -> ApiResult<()> {
         let item = then.map(|then| quote(format!("{when} => {then}").trim()));
         let has_same_subject = |item: &RuleValue| {
             item.condition()
@@ -327,7 +323,7 @@ impl RuleTemplatePlanner<'_> {
         })
     }
 
-    fn tag(&mut self, name: &str) -> OperationResult<()> {
+    fn tag(&mut self, name: &str) -> ApiResult<()> {
         let selected = if self.request.remove {
             BTreeSet::new()
         } else {
@@ -360,13 +356,13 @@ impl RuleTemplatePlanner<'_> {
 }
 
 /// The condition that bars the consumers whose host compares so with `hosts`.
-fn barring_condition(field: &str, operator: &str, hosts: &[String]) -> OperationResult<Option<String>> {
+fn barring_condition(field: &str, operator: &str, hosts: &[String]) -> ApiResult<Option<String>> {
     let hosts = hosts.join(",");
     if !hosts
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b".:*,-_".contains(&byte))
     {
-        return Err(OperationError::invalid(
+        return Err(ApiError::invalid(
             field,
             message!(RuleTemplateBadHosts, "expected hosts such as `10.0.0.7` or `10.0.1.*`"),
         ));

@@ -1,13 +1,14 @@
 //! Finds the weights that the consumers of a Dubbo service use, and the share of the calls that each provider gets.
 
-use orana_core::Address;
 use std::collections::BTreeMap;
 use std::time::Instant;
+
+use orana_core::Address;
+use orana_transport::ApiResult;
 
 use super::dry_run::{distinct_consumers, explain};
 use super::routed_service::{RoutedService, RuleSource};
 use super::tried_methods::tried_methods;
-use crate::OperationResult;
 
 /// What the consumers make of one provider.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -26,7 +27,7 @@ pub(crate) async fn routed_shares(
     service: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
-) -> OperationResult<BTreeMap<String, RoutedShare>> {
+) -> ApiResult<BTreeMap<String, RoutedShare>> {
     let registry = service.registry(rules);
     let method = tried_methods(service, &[&registry]).pop().unwrap_or_default();
     let mut shares: BTreeMap<String, RoutedShare> = BTreeMap::new();

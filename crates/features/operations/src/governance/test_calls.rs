@@ -15,12 +15,13 @@ use orana_core::{Address, ServiceKey, percent};
 use orana_member::wall_time;
 use orana_state::State;
 use orana_state::audit::{AuditNote, AuditedChange};
+use orana_transport::{ApiError, ApiResult};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::example_arguments::ExampleBuilder;
+use crate::Operations;
 use crate::inventory::{ServiceRef, find_service};
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,7 +50,7 @@ fn read_definition(
     service: &Service,
     key: &ServiceKey,
     application: &str,
-) -> OperationResult<Option<ServiceDefinition>> {
+) -> ApiResult<Option<ServiceDefinition>> {
     let version = key.version().unwrap_or_default();
     let group = key.group().unwrap_or_default();
     // Dubbo encodes the interface for ZooKeeper, but not for Nacos.
@@ -65,7 +66,7 @@ fn read_definition(
 }
 
 /// The methods of a service, with their types if a provider has published its definition.
-pub(crate) fn methods(state: &State, service: &Service) -> OperationResult<Vec<ServiceMethod>> {
+pub(crate) fn methods(state: &State, service: &Service) -> ApiResult<Vec<ServiceMethod>> {
     let Some(key) = service.id.key() else {
         return Ok(Vec::new());
     };
@@ -107,15 +108,14 @@ fn arguments_text(arguments: Option<&Value>) -> String {
 
 impl Operations {
     /// Calls a method of a registered provider.
-    pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> OperationResult<CallOutcome> {
+    pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> ApiResult<CallOutcome> {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
         let arguments = json::to_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
-        let arguments = arguments.map_err(|error| {
-            OperationError::invalid("arguments", message!(ArgumentsSyntax, "{error}", error = error))
-        })?;
+        let arguments = arguments
+            .map_err(|error| ApiError::invalid("arguments", message!(ArgumentsSyntax, "{error}", error = error)))?;
         let Some(arguments) = arguments.as_list().map(|list| list.items.clone()) else {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "arguments",
                 message!(ArgumentsNoArray, "expected a JSON array"),
             ));
@@ -125,7 +125,7 @@ impl Operations {
             None => provider.health(wall_time()).is_listed(),
         };
         let (Some(key), Some(provider)) = (service.id.key(), service.providers().find(is_wanted)) else {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 NoProviderToCall,
                 "`{service}` has no such Dubbo provider",
                 service = service.id
@@ -158,8 +158,7 @@ impl Operations {
             .timeout(timeout)
             .check_wait(timeout)
             .await;
-        let mut reference =
-            connected.map_err(|error| OperationError::new(ProblemCode::BadGateway, error.to_string()))?;
+        let mut reference = connected.map_err(|error| ApiError::new(ProblemCode::BadGateway, error.to_string()))?;
         for (name, text) in request.attachments.iter().flatten() {
             reference = reference.attachment(name, text);
         }

@@ -24,15 +24,16 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Snapshot};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
-pub use self::preload::ConfigPreload;
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
-use crate::inventory::parse_namespace;
+use crate::Operations;
 use crate::limits::wait_for_turn;
-use crate::{OperationError, OperationResult, Operations};
+
+pub use self::preload::ConfigPreload;
 
 /// A dry run asks all members for the listeners of this many configurations.
 const MAX_COUNTED_CONFIGS: usize = 200;
@@ -44,13 +45,13 @@ struct TransferRequest {
     options: ChangeOptions,
 }
 
-fn too_large() -> OperationError {
+fn too_large() -> ApiError {
     let cause = message!(
         TransferTooLarge,
         "a transfer is limited to {count} configurations and 10 MiB of content; transfer one group at a time",
         count = MAX_CONFIGS
     );
-    OperationError::new(ProblemCode::PayloadTooLarge, cause)
+    ApiError::new(ProblemCode::PayloadTooLarge, cause)
 }
 
 /// The name of the copy of `source`.
@@ -59,7 +60,7 @@ fn clone_target(
     to: &NamespaceId,
     renames: &BTreeMap<ConfigId, ConfigId>,
     request: &CloneConfigs,
-) -> OperationResult<ConfigId> {
+) -> ApiResult<ConfigId> {
     let target = match renames.get(source) {
         Some(renamed) => renamed.clone(),
         None => {
@@ -69,13 +70,13 @@ fn clone_target(
     };
     if target == *source {
         let reason = message!(CloneOntoItself, "choose another namespace or another group");
-        return Err(OperationError::invalid("to", reason));
+        return Err(ApiError::invalid("to", reason));
     }
     Ok(target)
 }
 
 /// Reads the originals. Blocks.
-fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> OperationResult<TransferInput> {
+fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> ApiResult<TransferInput> {
     let from = parse_namespace("namespace", &request.namespace)?;
     let to = parse_namespace("to", &request.to)?;
     let mut renames = BTreeMap::new();
@@ -103,11 +104,7 @@ fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> 
 
 impl Operations {
     /// Writes the configurations of a ZIP file, a SQL dump or a directory.
-    pub async fn import_configs(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ImportConfigs,
-    ) -> OperationResult<TransferPlan> {
+    pub async fn import_configs(self: &Arc<Self>, caller: &Caller, request: ImportConfigs) -> ApiResult<TransferPlan> {
         let order = TransferRequest {
             event: AuditEvent::ConfigsImported {
                 namespace: (!request.all_namespaces).then(|| request.namespace.clone()),
@@ -123,11 +120,7 @@ impl Operations {
     }
 
     /// Copies configurations to another namespace or group.
-    pub async fn clone_configs(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: CloneConfigs,
-    ) -> OperationResult<TransferPlan> {
+    pub async fn clone_configs(self: &Arc<Self>, caller: &Caller, request: CloneConfigs) -> ApiResult<TransferPlan> {
         self.check_namespaces(caller, std::slice::from_ref(&request.to), &[])
             .await?;
         let order = TransferRequest {
@@ -150,7 +143,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ExportConfigs,
-    ) -> OperationResult<ExportedConfigs> {
+    ) -> ApiResult<ExportedConfigs> {
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
         let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
@@ -174,8 +167,8 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         order: TransferRequest,
-        load: impl FnOnce(&Snapshot, &Caller) -> OperationResult<TransferInput> + Send + 'static,
-    ) -> OperationResult<TransferPlan> {
+        load: impl FnOnce(&Snapshot, &Caller) -> ApiResult<TransferInput> + Send + 'static,
+    ) -> ApiResult<TransferPlan> {
         // A dry run may use any binding. A clone would then show the secrets of a namespace in which the caller is only a
         // viewer as the new content of one in which it is not.
         let caller = &match caller.role() {
@@ -196,7 +189,7 @@ impl Operations {
         let conflicts = plan.rows.iter().filter(|row| row.status == TransferStatus::Changed);
         let conflicts = conflicts.count();
         if terms.policy == ConflictPolicy::Abort && conflicts > 0 && !order.options.dry_run {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 TransferAborted,
                 "nothing was written, because some configurations exist with different content ({count}); choose to \
                  skip or to overwrite them",

@@ -5,23 +5,23 @@ use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
 use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, State, Zxid};
+use orana_transport::{ApiError, ApiResult};
 
 use super::configs::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::rule_editor::revert_items;
 use super::versions::editable_text;
 use crate::expiry::Timer;
-use crate::{OperationError, OperationResult};
 
 /// A later change concerns the same part of the configuration.
 #[derive(Debug, PartialEq, Eq)]
 struct ChangedAgain;
 
-pub(super) fn unknown_change(id: impl std::fmt::Display) -> OperationError {
-    OperationError::not_found(message!(UnknownChange, "there is no change {id}", id = id))
+pub(super) fn unknown_change(id: impl std::fmt::Display) -> ApiError {
+    ApiError::not_found(message!(UnknownChange, "there is no change {id}", id = id))
 }
 
-pub(super) fn find_change(state: &State, id: Zxid) -> OperationResult<AuditEntry> {
+pub(super) fn find_change(state: &State, id: Zxid) -> ApiResult<AuditEntry> {
     state.audit_entry(id).ok_or_else(|| unknown_change(id.0))
 }
 
@@ -33,7 +33,7 @@ fn is_same(one: Option<&Version>, other: Option<&Version>) -> bool {
 }
 
 /// Whether each configuration is as it was before the change.
-fn is_undone(state: &State, recorded: &[RecordedWrite]) -> OperationResult<bool> {
+fn is_undone(state: &State, recorded: &[RecordedWrite]) -> ApiResult<bool> {
     for made in recorded {
         if !is_same(Config::read(state, &made.id)?.version(), made.before.as_ref()) {
             return Ok(false);
@@ -61,11 +61,7 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
 }
 
 /// The writes that undo a change, and that end its timer. `event` tells a manual undo from an automatic one.
-pub(crate) fn plan_undo(
-    state: &State,
-    id: Zxid,
-    event: fn(UndoneChange) -> AuditEvent,
-) -> OperationResult<PlannedChange> {
+pub(crate) fn plan_undo(state: &State, id: Zxid, event: fn(UndoneChange) -> AuditEvent) -> ApiResult<PlannedChange> {
     let entry = find_change(state, id)?;
     let recorded = match entry.note.event.undo() {
         Some(UndoAction::RestoreVersions) => recorded_writes(state, &entry)?,
@@ -73,7 +69,7 @@ pub(crate) fn plan_undo(
         Some(UndoAction::EndDrain(_)) | None => Vec::new(),
     };
     if recorded.is_empty() || recorded.len() < entry.configs.len() {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             UndoWithoutVersions,
             "this change did not write any content, or its versions are no longer kept"
         )));
@@ -87,12 +83,12 @@ pub(crate) fn plan_undo(
         let present = Config::read(state, &made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
             if is_undone(state, &recorded)? {
-                return Err(OperationError::conflict(message!(
+                return Err(ApiError::conflict(message!(
                     UndoAlreadyUndone,
                     "this change is already undone"
                 )));
             }
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 UndoChangedAgain,
                 "`{data_id}` was changed again; undo the later changes first, or edit the content",
                 data_id = made.id.display_data_id()

@@ -6,10 +6,10 @@ use orana_core::rule::{OverrideRule, RuleError, TagRule};
 use orana_routing::cluster::check_setting;
 use orana_routing::configurator::Configurators;
 use orana_routing::router::TagRouter;
+use orana_transport::ApiResult;
 use orana_wire::rule::{self, ParsedRule, RuleOutcome};
 
 use super::{rule_subject_of, syntax};
-use crate::OperationResult;
 
 /// `problems` finds what only shows when a program compiles the rule.
 fn warnings<T>(
@@ -95,7 +95,7 @@ fn warn(syntax: &str, checked: Result<(), ContentError>) -> Vec<Message> {
 }
 
 /// Returns the warnings about a text that may be written.
-pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<Message>> {
+pub(super) fn check(key: &str, format: &str, text: &str) -> ApiResult<Vec<Message>> {
     let (_, kind) = rule_subject_of(key);
     let checked = match (kind, syntax_of(key, format)) {
         ("configurators", _) => warnings(rule::parse_override_rule(key, text), override_problems),
@@ -129,7 +129,7 @@ pub(super) fn check(key: &str, format: &str, text: &str) -> OperationResult<Vec<
     })
 }
 
-pub(super) fn check_version(id: &ConfigId, version: &Version) -> OperationResult<Vec<Message>> {
+pub(super) fn check_version(id: &ConfigId, version: &Version) -> ApiResult<Vec<Message>> {
     // Java decodes invalid bytes the same way. The backslashes of `display` would add syntax errors.
     let text = String::from_utf8_lossy(version.content.as_bytes());
     check(&id.display_data_id(), &version.attributes.format, &text)

@@ -15,13 +15,14 @@ use orana_catalog::{
 };
 use orana_core::audit::AuditEvent;
 use orana_state::{State, Zxid};
+use orana_transport::{ApiError, ApiResult};
 
 use super::configs::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::{ChangedLines, canary};
+use crate::Operations;
 use crate::audit::unless_empty;
 use crate::masking::{mask_content, mask_text, sees_config_secrets};
-use crate::{OperationError, OperationResult, Operations};
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
@@ -51,10 +52,10 @@ pub(super) fn content_size(version: Option<&Version>) -> usize {
 }
 
 /// The content of a rule that the server is about to edit as text. Empty for a rule that does not exist.
-pub(super) fn editable_text<'v>(id: &ConfigId, version: Option<&'v Version>) -> OperationResult<&'v str> {
+pub(super) fn editable_text<'v>(id: &ConfigId, version: Option<&'v Version>) -> ApiResult<&'v str> {
     let content = version.map_or(Some(""), |version| version.content.as_utf8());
     content.ok_or_else(|| {
-        OperationError::conflict(message!(
+        ApiError::conflict(message!(
             RuleNotUtf8,
             "cannot change `{data_id}` automatically, because it is not valid UTF-8; use `orana rule edit`",
             data_id = id.display_data_id()
@@ -144,13 +145,9 @@ pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) ->
 }
 
 /// Version 0 of a configuration that was new is empty.
-fn find_version<'h>(
-    history: &'h [HistoryEntry],
-    id: &ConfigId,
-    number: u64,
-) -> OperationResult<Option<&'h HistoryEntry>> {
+fn find_version<'h>(history: &'h [HistoryEntry], id: &ConfigId, number: u64) -> ApiResult<Option<&'h HistoryEntry>> {
     match history.iter().find(|entry| entry.number == number) {
-        None if number > 0 => Err(OperationError::not_found(message!(
+        None if number > 0 => Err(ApiError::not_found(message!(
             UnknownVersion,
             "version {number} of `{data_id}` is not kept",
             number = number,
@@ -215,11 +212,7 @@ fn describe_canary_changes(history: &[HistoryEntry], id: &ConfigId, changes: Vec
 
 impl Operations {
     /// Lists the history of a configuration.
-    pub async fn list_versions(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListVersions,
-    ) -> OperationResult<VersionList> {
+    pub async fn list_versions(self: &Arc<Self>, caller: &Caller, request: ListVersions) -> ApiResult<VersionList> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let history = snapshot.history(&id)?;
         let canary_changes = snapshot.canary_history(&id)?;
@@ -239,7 +232,7 @@ impl Operations {
     }
 
     /// Shows one version of a configuration.
-    pub async fn get_version(self: &Arc<Self>, caller: &Caller, request: GetVersion) -> OperationResult<ConfigVersion> {
+    pub async fn get_version(self: &Arc<Self>, caller: &Caller, request: GetVersion) -> ApiResult<ConfigVersion> {
         let (id, history) = self.read_history(caller, &request.config).await?;
         let entry = find_version(&history, &id, request.number)?;
         Ok(ConfigVersion {
@@ -252,11 +245,7 @@ impl Operations {
     }
 
     /// Shows the difference between two versions.
-    pub async fn diff_versions(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: DiffVersions,
-    ) -> OperationResult<VersionDiff> {
+    pub async fn diff_versions(self: &Arc<Self>, caller: &Caller, request: DiffVersions) -> ApiResult<VersionDiff> {
         let (id, history) = self.read_history(caller, &request.config).await?;
         let with = request.with.unwrap_or(request.number.saturating_sub(1));
         let before = text_of_entry(find_version(&history, &id, with)?);
@@ -273,7 +262,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: RestoreVersion,
-    ) -> OperationResult<ChangeResult> {
+    ) -> ApiResult<ChangeResult> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let history = snapshot.history(&id)?;
         let entry = find_version(&history, &id, request.number)?;
@@ -283,7 +272,7 @@ impl Operations {
                 "version {number} has no content",
                 number = request.number
             );
-            return Err(OperationError::conflict(cause));
+            return Err(ApiError::conflict(cause));
         };
         let config = snapshot.config(&id)?;
         let write = PlannedWrite::new(&config, Some(version));
@@ -302,7 +291,7 @@ impl Operations {
         self.publish(snapshot, caller, change, &options).await
     }
 
-    async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> OperationResult<(ConfigId, Vec<HistoryEntry>)> {
+    async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> ApiResult<(ConfigId, Vec<HistoryEntry>)> {
         let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
         let history = snapshot.history(&id)?;
         Ok((id, history))

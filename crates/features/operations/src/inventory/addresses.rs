@@ -9,17 +9,18 @@ use orana_api::{Side, message};
 use orana_catalog::{Instance, Service};
 use orana_member::wall_time;
 use orana_state::Address;
+use orana_transport::{ApiError, ApiResult};
 
 use super::processes::describe_process;
 use super::{may_read_details, services_in};
+use crate::Operations;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 /// `HOST` or `HOST:PORT`. The port of a host alone is 0.
-pub(crate) fn parse_address(field: &str, text: &str) -> OperationResult<Address<'static>> {
+pub(crate) fn parse_address(field: &str, text: &str) -> ApiResult<Address<'static>> {
     text.trim().parse().map_err(|_| {
         let cause = message!(InvalidAddress, "expected `HOST` or `HOST:PORT`");
-        OperationError::invalid(field, cause)
+        ApiError::invalid(field, cause)
     })
 }
 
@@ -47,11 +48,7 @@ pub(crate) fn runs_at(service: &Service, address: &Address<'_>) -> bool {
 
 impl Operations {
     /// Shows all registrations of a host or a process, and its drains.
-    pub async fn get_address(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetAddress,
-    ) -> OperationResult<AddressDetails> {
+    pub async fn get_address(self: &Arc<Self>, caller: &Caller, request: GetAddress) -> ApiResult<AddressDetails> {
         let address = parse_address("host", &request.host)?;
         let snapshot = self.catalog.view(caller).await?;
         let words = SearchWords::new(request.q.as_deref());

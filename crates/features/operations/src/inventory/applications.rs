@@ -13,13 +13,14 @@ use orana_api::applications::{
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_member::wall_time;
+use orana_transport::{ApiError, ApiResult};
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
 use super::{may_read_details, services_in};
+use crate::Operations;
 use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 /// An application in one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -189,7 +190,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ListApplications,
-    ) -> OperationResult<ApplicationList> {
+    ) -> ApiResult<ApplicationList> {
         let services = services_in(&self.catalog.view(caller).await?, request.namespace.as_deref());
         let rates = CallRates::read(self, GroupBy::Application).await;
         self.blocking(move |operations| {
@@ -223,7 +224,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: GetApplication,
-    ) -> OperationResult<ApplicationDetails> {
+    ) -> ApiResult<ApplicationDetails> {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
@@ -288,7 +289,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: GetApplicationGraph,
-    ) -> OperationResult<ApplicationGraph> {
+    ) -> ApiResult<ApplicationGraph> {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
@@ -307,14 +308,14 @@ impl Operations {
         caller: &Caller,
         name: &str,
         namespace: Option<&str>,
-    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+    ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let snapshot = self.catalog.view(caller).await?;
         let book = self.rule_index(&snapshot).await?;
         let services = self.services_around(&snapshot, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 NoSuchApplication,
                 "no process of the application `{name}` is registered",
                 name = name

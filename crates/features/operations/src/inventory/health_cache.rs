@@ -12,12 +12,13 @@ use std::time::Instant;
 use ahash::RandomState;
 use orana_catalog::{Service, ServiceId};
 use orana_member::panic_policy::Mutex;
+use orana_transport::ApiResult;
 use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
+use crate::Operations;
 use crate::governance::{RuleIndex, RuleRevisions};
 use crate::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
-use crate::{OperationResult, Operations};
 
 /// The health of further services is computed for each request.
 const MAX_ENTRIES: usize = 100_000;
@@ -98,7 +99,7 @@ impl Operations {
         self: &Arc<Self>,
         book: &Arc<RuleIndex>,
         services: Vec<Arc<Service>>,
-    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+    ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let now = Instant::now();
         let services: Arc<[Arc<Service>]> = services.into();
         let find = || {

@@ -5,21 +5,21 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_access::Caller;
-use orana_api::Side;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
-use orana_api::services as api;
+use orana_api::{Side, services as api};
 use orana_catalog::{DisabledCause, Health, Instance, ListAudience, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::gate::HoldReason;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 use orana_state::status::InstanceFacts;
+use orana_transport::ApiResult;
 
 use super::instances::{owner_of, provider_at};
 use super::processes::{describe_process, parameters};
 use super::{ServiceRef, find_service, parse_address};
+use crate::Operations;
 use crate::masking::{MASK, is_secret_entry, sees_service_secrets};
-use crate::{OperationResult, Operations};
 
 /// The status of an instance with its setting, but without drains and rules.
 struct OwnStatus {
@@ -145,11 +145,7 @@ fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i
 impl Operations {
     /// Shows one instance of a service.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn get_instance(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetInstance,
-    ) -> OperationResult<InstanceDetails> {
+    pub async fn get_instance(self: &Arc<Self>, caller: &Caller, request: GetInstance) -> ApiResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);

@@ -16,14 +16,15 @@ use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
 use super::{ServiceRef, find_service, parse_address};
+use crate::Operations;
 use crate::masking::sees_service_secrets;
 use crate::monitor::{CallRates, GroupBy};
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.
@@ -48,10 +49,10 @@ fn describe(
     }
 }
 
-pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> OperationResult<&'s Instance> {
+pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> ApiResult<&'s Instance> {
     let provider = service.providers().find(|provider| provider.address == *address);
     provider.ok_or_else(|| {
-        OperationError::not_found(message!(
+        ApiError::not_found(message!(
             NoSuchInstance,
             "`{address}` does not provide `{service}`",
             address = address,
@@ -61,11 +62,11 @@ pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> Op
 }
 
 /// Only its own site can change or remove an instance.
-pub(super) fn reject_remote(provider: &Instance) -> OperationResult<()> {
+pub(super) fn reject_remote(provider: &Instance) -> ApiResult<()> {
     let Some(site) = provider.site() else {
         return Ok(());
     };
-    Err(OperationError::conflict(message!(
+    Err(ApiError::conflict(message!(
         RemoteInstance,
         "`{address}` is registered at the site `{site}`; change it there, or drain its address here",
         address = provider.address,
@@ -107,7 +108,7 @@ fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Compar
 }
 
 /// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
-pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> OperationResult<SettingChange> {
+pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> ApiResult<SettingChange> {
     let weight = request.weight.map(|weight| weight * weight_unit);
     if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
         let cause = message!(
@@ -115,7 +116,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
             "expected a number from 0 to {limit}",
             limit = MAX_WEIGHT / weight_unit
         );
-        return Err(OperationError::invalid("weight", cause));
+        return Err(ApiError::invalid("weight", cause));
     }
     let method = match &request.check {
         None => None,
@@ -127,7 +128,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
                 || !path.bytes().all(|byte| byte.is_ascii_graphic())
             {
                 let cause = message!(InvalidCheckPath, "expected a path such as `/health`");
-                return Err(OperationError::invalid("check", cause));
+                return Err(ApiError::invalid("check", cause));
             }
             Some(CheckMethod::Http {
                 path: path.clone(),
@@ -146,7 +147,7 @@ pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> Oper
     for (key, value) in request.metadata.clone().unwrap_or_default() {
         if key.is_empty() {
             let cause = message!(EmptyMetadataKey, "a metadata key cannot be empty");
-            return Err(OperationError::invalid("metadata", cause));
+            return Err(ApiError::invalid("metadata", cause));
         }
         match value {
             Some(value) => _ = change.added_metadata.insert(key, value),
@@ -162,7 +163,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ListInstances,
-    ) -> OperationResult<ServiceInstanceList> {
+    ) -> ApiResult<ServiceInstanceList> {
         let service_health = self
             .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
@@ -190,11 +191,7 @@ impl Operations {
     }
 
     /// Lists the registered consumers, then the other subscribers, such as gateways and Spring clients.
-    pub async fn list_consumers(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListConsumers,
-    ) -> OperationResult<ConsumerList> {
+    pub async fn list_consumers(self: &Arc<Self>, caller: &Caller, request: ListConsumers) -> ApiResult<ConsumerList> {
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service_health = self
@@ -228,7 +225,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: CompareInstances,
-    ) -> OperationResult<Comparison> {
+    ) -> ApiResult<Comparison> {
         let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
@@ -237,7 +234,7 @@ impl Operations {
         )?;
         let TextList(addresses) = TextList::split(&request.addresses);
         if !COMPARED_INSTANCES.contains(&addresses.len()) {
-            return Err(OperationError::invalid(
+            return Err(ApiError::invalid(
                 "addresses",
                 message!(ComparedInstances, "select 2 to 8 instances"),
             ));
@@ -256,7 +253,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ChangeInstance,
-    ) -> OperationResult<ServiceInstance> {
+    ) -> ApiResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
@@ -266,7 +263,7 @@ impl Operations {
         let mut change = setting_change(&request, provider.weight_unit())?;
         let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
         if sets_parameters && service.id.key().is_some() {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 DubboParameters,
                 "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
                  `orana rule set weight`, or write a rule",
@@ -306,7 +303,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         wanted: ServiceRef<'_>,
-    ) -> OperationResult<Arc<ServiceHealth>> {
+    ) -> ApiResult<Arc<ServiceHealth>> {
         let snapshot = self.catalog.view(caller).await?;
         let service = find_service(&snapshot, caller, wanted)?;
         self.service_health(&snapshot, service).await

@@ -9,9 +9,9 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, Snapshot};
 use orana_core::{NamespaceId, ServiceKey, nearest_name};
+use orana_transport::{ApiError, ApiResult};
 
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult};
 
 /// There may be tens of thousands of services.
 const MAX_COMPARED_NAMES: usize = 300;
@@ -172,16 +172,12 @@ pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option
 }
 
 /// The one service that a request names, if the caller may see its details.
-pub(crate) fn find_service(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    wanted: ServiceRef<'_>,
-) -> OperationResult<Arc<Service>> {
+pub(crate) fn find_service(snapshot: &Snapshot, caller: &Caller, wanted: ServiceRef<'_>) -> ApiResult<Arc<Service>> {
     let id = wanted.id;
     let service = match &wanted.find_all(snapshot)[..] {
         [service] => service.clone(),
         [one, other, ..] => {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 AmbiguousService,
                 "`{id}` matches several services, such as `{one}` and `{other}`; use one of these ids",
                 id = id,
@@ -203,11 +199,11 @@ pub(crate) fn find_service(
                 }
                 None => message!(UnknownService, "there is no service `{id}`", id = id),
             };
-            return Err(OperationError::not_found(cause));
+            return Err(ApiError::not_found(cause));
         }
     };
     if wanted.is_change && !wanted.names_namespace_of(&service.id) {
-        return Err(OperationError::not_found(format!(
+        return Err(ApiError::not_found(format!(
             "there is no service `{id}` in the namespace `{DEFAULT_NAMESPACE}`; specify the namespace `{}` to change \
              it there",
             service.id.namespace

@@ -18,33 +18,22 @@ use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
 use orana_core::NamespaceId;
 use orana_state::{Area, State, drain};
+use orana_transport::{ApiError, ApiResult, parse_namespace, shorten};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
-use crate::{OperationError, OperationResult, Operations, shorten};
+use crate::Operations;
 
-fn unknown_namespace(id: &str) -> OperationError {
-    OperationError::not_found(message!(
+fn unknown_namespace(id: &str) -> ApiError {
+    ApiError::not_found(message!(
         UnknownNamespace,
         "there is no namespace `{namespace}`",
         namespace = shorten(&id)
     ))
 }
 
-/// Parses the namespace ID in the request field `field`, with an error that the console can translate.
-///
-/// # Errors
-/// As [`NamespaceId::parse`], with the code `namespace-id`.
-pub fn parse_namespace(field: &str, id: &str) -> OperationResult<NamespaceId> {
-    NamespaceId::parse(id).map_err(|error| {
-        let mut reason = message!(NamespaceId, "{limit}", limit = NamespaceId::MAX_BYTES);
-        reason.text = error.to_string();
-        OperationError::invalid(field, reason)
-    })
-}
-
 /// A name must tell its namespace from the others, because commands accept names and ids alike.
-pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> OperationResult<()> {
+pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> ApiResult<()> {
     for (field, text, limit) in [
         ("name", &label.name, NamespaceLabel::MAX_NAME_CHARS),
         ("description", &label.description, NamespaceLabel::MAX_DESCRIPTION_CHARS),
@@ -55,14 +44,14 @@ pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -
                 "expected one line of at most {limit} characters",
                 limit = limit
             );
-            return Err(OperationError::invalid(field, reason));
+            return Err(ApiError::invalid(field, reason));
         }
     }
     let present_name = all.iter().find(|namespace| namespace.id == id).map(name_of);
     let name = if label.name.is_empty() { id } else { &label.name };
     let is_taken = |other: &Namespace| other.id != id && (other.id == name || name_of(other) == name);
     if present_name != Some(name) && all.iter().any(is_taken) {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             NamespaceNameTaken,
             "another namespace is called `{name}`",
             name = name
@@ -90,7 +79,7 @@ fn count_drains(state: &State, id: &str) -> usize {
 /// The namespaces that the caller sees. A caller with scopes sees those that it is granted by name, and those in which
 /// it sees something. Blocks.
 #[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
-fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> OperationResult<Vec<api::Namespace>> {
+fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> ApiResult<Vec<api::Namespace>> {
     let counts = snapshot.service_counts();
     // Every page lists the namespaces, so the services are only read if their number is not enough.
     let mut by_namespace: HashMap<&NamespaceId, Vec<&Arc<Service>>> = HashMap::new();
@@ -137,7 +126,7 @@ fn meant_by<'n>(id: &'n str, visible: &'n [api::Namespace]) -> impl Iterator<Ite
 
 /// A problem for each namespace whose name is the ID of a stray one, if the caller sees both. Blocks.
 #[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
-pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> OperationResult<Vec<OpenProblem>> {
+pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> ApiResult<Vec<OpenProblem>> {
     let visible = describe_all(snapshot, caller, true)?;
     let mut problems = Vec::new();
     for used in visible
@@ -156,7 +145,7 @@ pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> 
 /// Rejects a stray namespace as the place for a new config. The request would have failed before a client made the
 /// namespace exist, and the applications that the operator has in mind do not read there.
 #[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
-pub(crate) fn check_not_stray(snapshot: &Snapshot, caller: &Caller, id: &str) -> OperationResult<()> {
+pub(crate) fn check_not_stray(snapshot: &Snapshot, caller: &Caller, id: &str) -> ApiResult<()> {
     if Namespace::is_permanent(snapshot.state(), id) {
         return Ok(());
     }
@@ -165,7 +154,7 @@ pub(crate) fn check_not_stray(snapshot: &Snapshot, caller: &Caller, id: &str) ->
     let exists = visible.iter().any(|namespace| namespace.id == id);
     match meant_by(id, &visible).next().filter(|_| exists) {
         None => Ok(()),
-        Some(meant) => Err(OperationError::conflict(message!(
+        Some(meant) => Err(ApiError::conflict(message!(
             NamespaceStray,
             "`{namespace}` is the name of the namespace `{meant}`, and also the ID of one that exists only because clients \
              use it; write to `{meant}`, or rename that namespace if you mean the other one",
@@ -182,7 +171,7 @@ impl Operations {
     /// # Errors
     /// With the code `unknown-namespace`.
     #[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
-    pub async fn check_namespaces(&self, caller: &Caller, ids: &[String], services: &[String]) -> OperationResult<()> {
+    pub async fn check_namespaces(&self, caller: &Caller, ids: &[String], services: &[String]) -> ApiResult<()> {
         let named = ids.iter().map(|id| (id.as_str(), None));
         let of_services = services
             .iter()
@@ -211,7 +200,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ListNamespaces,
-    ) -> OperationResult<NamespaceList> {
+    ) -> ApiResult<NamespaceList> {
         let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
@@ -228,22 +217,22 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: CreateNamespace,
-    ) -> OperationResult<api::Namespace> {
+    ) -> ApiResult<api::Namespace> {
         caller.check_path("*", "/")?;
         let label = NamespaceLabel {
             name: request.name.trim().to_owned(),
             description: request.description.trim().to_owned(),
         };
         let id = match request.id.trim() {
-            "" if label.name.is_empty() => return Err(OperationError::missing("id")),
-            "" => content_md5(&random_text().map_err(OperationError::internal)?),
+            "" if label.name.is_empty() => return Err(ApiError::missing("id")),
+            "" => content_md5(&random_text().map_err(ApiError::internal)?),
             id => id.to_owned(),
         };
         let id = parse_namespace("id", &id)?;
         check_label(&id, &label, &Namespace::all(&self.catalog.view(caller).await?)?)?;
         match self.catalog.create_namespace(caller, &id, &label).await {
             Ok(()) => self.find_namespace(caller, &id).await,
-            Err(CatalogError::Conflict(_)) => Err(OperationError::conflict(message!(
+            Err(CatalogError::Conflict(_)) => Err(ApiError::conflict(message!(
                 NamespaceExists,
                 "the namespace `{namespace}` already exists",
                 namespace = id
@@ -257,7 +246,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ChangeNamespace,
-    ) -> OperationResult<api::Namespace> {
+    ) -> ApiResult<api::Namespace> {
         caller.check_path("*", "/")?;
         let id = &request.id;
         let all = Namespace::all(&self.catalog.view(caller).await?)?;
@@ -279,19 +268,19 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: DeleteNamespace,
-    ) -> OperationResult<api::Namespace> {
+    ) -> ApiResult<api::Namespace> {
         caller.check_path("*", "/")?;
         let namespace = self.find_namespace(caller, &request.id).await?;
         let id = NamespaceId::from_stored(&namespace.id);
         if id.is_public() {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 NamespaceDefault,
                 "`{namespace}` is the namespace of all clients that do not specify one, so it cannot be deleted",
                 namespace = namespace.name
             )));
         }
         if namespace.services > 0 || namespace.configs > 0 {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 NamespaceNotEmpty,
                 "only an empty namespace can be deleted, and `{namespace}` is in use (services: {services}, \
                  configurations: {configs})",
@@ -303,7 +292,7 @@ impl Operations {
         // They would hide instances in a later namespace with this id.
         let drains = self.member.read(|state| count_drains(state, &namespace.id));
         if drains > 0 {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 NamespaceHasDrains,
                 "end the drains of `{namespace}` before you delete it (drains: {drains})",
                 namespace = namespace.name,
@@ -317,7 +306,7 @@ impl Operations {
         Ok(namespace)
     }
 
-    async fn find_namespace(self: &Arc<Self>, caller: &Caller, id: &str) -> OperationResult<api::Namespace> {
+    async fn find_namespace(self: &Arc<Self>, caller: &Caller, id: &str) -> ApiResult<api::Namespace> {
         let list = self.list_namespaces(caller, ListNamespaces::default()).await?;
         let found = list.namespaces.into_iter().find(|namespace| namespace.id == id);
         found.ok_or_else(|| unknown_namespace(id))

@@ -7,18 +7,19 @@ use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
+use orana_transport::ApiResult;
 
 use super::applications::summarize;
 use super::trends::RegistrySample;
+use crate::Operations;
 use crate::audit::{self, AuditQuery};
-use crate::{OperationResult, Operations};
 
 const LATEST_CHANGES: usize = 6;
 
 impl Operations {
     /// Shows totals, and the problems that need an operator.
     #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
-    pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> OperationResult<Overview> {
+    pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> ApiResult<Overview> {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {

@@ -15,11 +15,11 @@ use orana_catalog::{
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::instances::{owner_of, provider_at, reject_remote, setting_change};
-use super::namespaces::parse_namespace;
 use super::{ServiceRef, find_service, may_read_details, parse_address};
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 /// The limits of Nacos.
 const MAX_SERVICE_BYTES: usize = 512;
@@ -27,7 +27,7 @@ const MAX_GROUP_BYTES: usize = 128;
 const MAX_CLUSTER_BYTES: usize = 64;
 
 /// A name has letters, digits and these `signs`.
-fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> OperationResult<()> {
+fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> ApiResult<()> {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || signs.contains(letter);
     if (1..=max_bytes).contains(&name.len()) && name.chars().all(is_allowed) {
         return Ok(());
@@ -38,7 +38,7 @@ fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> Operati
         limit = max_bytes,
         signs = signs
     );
-    Err(OperationError::invalid(field, cause))
+    Err(ApiError::invalid(field, cause))
 }
 
 /// The service of a new instance. It need not exist, unless the request has its full id.
@@ -47,7 +47,7 @@ fn service_for(
     caller: &Caller,
     request: &AddInstance,
     address: &Address<'_>,
-) -> OperationResult<ServiceId> {
+) -> ApiResult<ServiceId> {
     let id = if request.id.contains('@') {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         find_service(snapshot, caller, wanted)?.id.clone()
@@ -65,7 +65,7 @@ fn service_for(
             && service.id.short_name() == id.short_name()
     });
     if id.key().is_some() || existing.is_some_and(|service| service.kind != ServiceKind::Plain) {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             DubboRegistersItself,
             "`{service}` is a Dubbo service, whose providers register themselves",
             service = id
@@ -74,7 +74,7 @@ fn service_for(
     // The registration of a protected service is rejected later.
     let is_local = |service: &Service| provider_at(service, address).is_ok_and(|provider| !provider.is_remote());
     if existing.is_some_and(|service| may_read_details(service, caller) && is_local(service)) {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             InstanceExists,
             "`{address}` is already an instance of `{service}`",
             address = address,
@@ -101,15 +101,11 @@ fn registration(service: &ServiceId, record: InstanceRecord) -> NewRegistration 
 
 impl Operations {
     /// Adds a persistent instance.
-    pub async fn add_instance(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: AddInstance,
-    ) -> OperationResult<InstanceDetails> {
+    pub async fn add_instance(self: &Arc<Self>, caller: &Caller, request: AddInstance) -> ApiResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
         if address.port == 0 {
             let cause = message!(AddressWithoutPort, "expected `HOST:PORT`");
-            return Err(OperationError::invalid("address", cause));
+            return Err(ApiError::invalid("address", cause));
         }
         let cluster = request.cluster.as_deref().unwrap_or(DEFAULT_CLUSTER);
         check_name("cluster", cluster, "-_", MAX_CLUSTER_BYTES)?;
@@ -149,11 +145,7 @@ impl Operations {
     }
 
     /// Removes the persistent registrations of an instance.
-    pub async fn remove_instance(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: RemoveInstance,
-    ) -> OperationResult<Written> {
+    pub async fn remove_instance(self: &Arc<Self>, caller: &Caller, request: RemoveInstance) -> ApiResult<Written> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
@@ -163,7 +155,7 @@ impl Operations {
         let persistent = provider.registrations.iter().filter(|one| one.lease.is_none());
         let keys: Vec<RegistrationKey> = persistent.filter_map(|one| one.key(owner.directory())).collect();
         if keys.is_empty() {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 InstanceNotRemovable,
                 "only its own client can remove `{address}`; drain or disable it instead",
                 address = address

@@ -12,6 +12,7 @@ use orana_catalog::Snapshot;
 use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::{AccountId, InstanceEvent, State};
+use orana_transport::ApiResult;
 
 use super::namespaces::stray_namespace_problems;
 use super::problems::{
@@ -20,6 +21,7 @@ use super::problems::{
 };
 use super::service_health::ServiceHealth;
 use super::{may_read_details, services_in};
+use crate::Operations;
 use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
 use crate::drains::DrainRecord;
@@ -28,7 +30,6 @@ use crate::fair_share::{Charge, truncate_each, truncate_fairly};
 use crate::governance::canary::open_canary_releases;
 use crate::governance::rollouts::stopped_rollouts;
 use crate::governance::rule_list::find_rules;
-use crate::{OperationResult, Operations};
 
 /// The events after which an instance is not serving.
 const DEPARTURES: [InstanceEvent; 8] = [
@@ -172,7 +173,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         namespace: Option<String>,
-    ) -> OperationResult<ProblemReport> {
+    ) -> ApiResult<ProblemReport> {
         let snapshot = self.catalog.view(caller).await?;
         let book = self.rule_index(&snapshot).await?;
         let now = wall_time();
@@ -322,7 +323,7 @@ impl Operations {
 
     /// The state of the services that the caller may see, and its problems.
     #[expect(clippy::disallowed_methods, reason = "the accounts of leases only share the limit")]
-    pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> OperationResult<ServiceMetrics> {
+    pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> ApiResult<ServiceMetrics> {
         let report = self.problem_report(caller, None).await?;
         self.blocking(move |operations| {
             use OpenProblemKind::{Blocked, NoProvider, NoneServing};

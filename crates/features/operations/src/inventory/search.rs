@@ -10,16 +10,17 @@ use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service};
 use orana_state::State;
+use orana_transport::{ApiError, ApiResult};
 
 use super::addresses::registrations_at;
 use super::lookup::has_words;
 use super::{may_read_details, parse_address, services_in};
+use crate::Operations;
 use crate::events::{self, EventQuery};
 use crate::governance::rule_list::find_rules;
 use crate::governance::test_calls;
 use crate::masking::{is_secret_name, mask_text};
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_HITS: usize = 10;
 const MAX_SERVICE_HITS: usize = 20;
@@ -148,10 +149,10 @@ fn rule_hit(id: &ConfigId) -> SearchHit {
 impl Operations {
     /// Finds addresses, applications, services, methods, instances and configurations.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> OperationResult<SearchResult> {
+    pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> ApiResult<SearchResult> {
         let text = request.q.trim().to_owned();
         if text.is_empty() {
-            return Err(OperationError::missing("q"));
+            return Err(ApiError::missing("q"));
         }
         let snapshot = self.catalog.view(caller).await?;
         let namespace = request.namespace.as_deref();
@@ -199,7 +200,7 @@ impl Operations {
         })
     }
 
-    async fn client_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> OperationResult<Vec<SearchHit>> {
+    async fn client_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> ApiResult<Vec<SearchHit>> {
         if caller.is_guest() {
             return Ok(Vec::new());
         }
@@ -240,7 +241,7 @@ impl Operations {
     }
 
     /// By name and by text.
-    async fn config_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> OperationResult<Vec<SearchHit>> {
+    async fn config_hits(self: &Arc<Self>, caller: &Caller, request: &Search) -> ApiResult<Vec<SearchHit>> {
         let query = ListConfigs {
             namespace: request.namespace.clone(),
             q: Some(request.q.clone()),

@@ -12,14 +12,15 @@ use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
+use orana_transport::{ApiError, ApiResult};
 
 use super::cautions::cautions;
 use super::problems::why_none_serves;
+use crate::Operations;
 use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
 use crate::governance::{
     RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
 };
-use crate::{OperationResult, Operations};
 
 /// The time for the consumers of one service. Those that are not tried count as not blocked.
 const EVALUATION_TIME: Duration = Duration::from_secs(1);
@@ -224,7 +225,7 @@ impl EvaluationCache {
         service: &Service,
         subscribers: &[Arc<Subscriber>],
         deadline: Instant,
-    ) -> OperationResult<Arc<RuleEvaluation>> {
+    ) -> ApiResult<Arc<RuleEvaluation>> {
         let rules = book.revisions_for(service);
         let Some(rules) = rules.filter(|_| book.may_exclude_providers(service)) else {
             return Ok(Arc::default());
@@ -285,7 +286,7 @@ impl Operations {
         self: &Arc<Self>,
         book: &Arc<RuleIndex>,
         services: Vec<Arc<Service>>,
-    ) -> OperationResult<Vec<Arc<ServiceHealth>>> {
+    ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         if services.is_empty() {
             return Ok(Vec::new());
         }
@@ -329,7 +330,7 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         service: Arc<Service>,
-    ) -> OperationResult<Arc<ServiceHealth>> {
+    ) -> ApiResult<Arc<ServiceHealth>> {
         let book = self.rule_index(snapshot).await?;
         only_health(self.shared_health(&book, vec![service]).await?)
     }
@@ -339,7 +340,7 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         services: Vec<Arc<Service>>,
-    ) -> OperationResult<Vec<(bool, Vec<Message>)>> {
+    ) -> ApiResult<Vec<(bool, Vec<Message>)>> {
         let book = self.rule_index(snapshot).await?;
         let describe = |health: &Arc<ServiceHealth>| {
             let (id, total) = (&health.service.id, health.service.provider_count());
@@ -378,15 +379,15 @@ impl Operations {
         self: &Arc<Self>,
         snapshot: &Snapshot,
         service: Arc<Service>,
-    ) -> OperationResult<Arc<ServiceHealth>> {
+    ) -> ApiResult<Arc<ServiceHealth>> {
         let book = self.rule_index(snapshot).await?;
         only_health(self.compute_health(&book, vec![service]).await?)
     }
 }
 
-fn only_health(mut health: Vec<Arc<ServiceHealth>>) -> OperationResult<Arc<ServiceHealth>> {
+fn only_health(mut health: Vec<Arc<ServiceHealth>>) -> ApiResult<Arc<ServiceHealth>> {
     let only = health.pop();
-    only.ok_or_else(|| crate::OperationError::internal("the health of a service is missing"))
+    only.ok_or_else(|| ApiError::internal("the health of a service is missing"))
 }
 
 #[cfg(test)]

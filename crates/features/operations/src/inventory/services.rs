@@ -13,6 +13,7 @@ use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
 use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, Snapshot};
 use orana_core::{ServiceKey, Timestamp};
 use orana_state::InstanceEvent;
+use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::lookup::{has_words, nearest_service};
 use super::problems::provider_ids;
@@ -20,12 +21,12 @@ use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
 use super::{ServiceRef, find_service, may_read_details, services_in};
+use crate::Operations;
 use crate::events::{self, EventQuery};
 use crate::governance::test_calls;
 use crate::monitor::{CallRates, GroupBy};
 use crate::paging::SortKey;
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 /// `orana services` fetches all services at once.
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;
@@ -176,11 +177,7 @@ fn retain_wanted(
 impl Operations {
     /// Lists services with their numbers.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn list_services(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListServices,
-    ) -> OperationResult<ServiceList> {
+    pub async fn list_services(self: &Arc<Self>, caller: &Caller, request: ListServices) -> ApiResult<ServiceList> {
         let snapshot = self.catalog.view(caller).await?;
         let pages = self.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
         // The totals and the hints of a search need all services. The plain list of one application does not.
@@ -262,11 +259,7 @@ impl Operations {
 
     /// Shows one service, with the reason if it has no provider.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn get_service(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetService,
-    ) -> OperationResult<ServiceDetails> {
+    pub async fn get_service(self: &Arc<Self>, caller: &Caller, request: GetService) -> ApiResult<ServiceDetails> {
         let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
@@ -297,7 +290,7 @@ impl Operations {
     }
 
     /// Removes a service that has no instances and no consumers.
-    pub async fn remove_service(self: &Arc<Self>, caller: &Caller, request: RemoveService) -> OperationResult<Written> {
+    pub async fn remove_service(self: &Arc<Self>, caller: &Caller, request: RemoveService) -> ApiResult<Written> {
         let snapshot = self.catalog.view(caller).await?;
         let service = find_service(
             &snapshot,
@@ -308,7 +301,7 @@ impl Operations {
         let reason = shorten(&request.reason.unwrap_or_default());
         match self.catalog.remove_service(caller, &service.id, &reason).await {
             Ok(revision) => Ok(Written { revision }),
-            Err(CatalogError::Conflict(detail)) => Err(OperationError::new(ProblemCode::ServiceInUse, detail)),
+            Err(CatalogError::Conflict(detail)) => Err(ApiError::new(ProblemCode::ServiceInUse, detail)),
             Err(error) => Err(error.into()),
         }
     }

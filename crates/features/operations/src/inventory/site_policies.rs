@@ -16,11 +16,12 @@ use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
+use orana_transport::ApiResult;
 
 use super::site_reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
 use super::{ServiceRef, find_service, may_read_details, services_in};
 use crate::operations::record_change;
-use crate::{OperationResult, Operations, sites};
+use crate::{Operations, sites};
 
 /// The number of interfaces that the reasons of one application name.
 const MAX_DETOURS: usize = 5;
@@ -126,7 +127,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: GetServiceSites,
-    ) -> OperationResult<ServiceSites> {
+    ) -> ApiResult<ServiceSites> {
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;
@@ -135,11 +136,7 @@ impl Operations {
 
     /// Sets the policy of a service, and of the applications that Dubbo 3 maps it to.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    pub async fn set_site_policy(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: SetSitePolicy,
-    ) -> OperationResult<ServiceSites> {
+    pub async fn set_site_policy(self: &Arc<Self>, caller: &Caller, request: SetSitePolicy) -> ApiResult<ServiceSites> {
         self.catalog.catch_up().await?;
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
@@ -183,7 +180,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ListSitePolicies,
-    ) -> OperationResult<SitePolicyList> {
+    ) -> ApiResult<SitePolicyList> {
         let snapshot = self.catalog.view(caller).await?;
         let mut policies = Vec::new();
         for service in services_in(&snapshot, request.namespace.as_deref()) {
@@ -210,7 +207,7 @@ impl Operations {
         caller: &Caller,
         snapshot: &Snapshot,
         service: &Service,
-    ) -> OperationResult<ServiceSites> {
+    ) -> ApiResult<ServiceSites> {
         let links = self.describe_links().await?;
         let state = snapshot.state();
         let mut applications = mapped_applications(snapshot, service);

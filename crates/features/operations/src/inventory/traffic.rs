@@ -14,6 +14,7 @@ use orana_api::{Message, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_core::Address;
 use orana_member::wall_time;
+use orana_transport::ApiResult;
 
 use super::cautions::cautions;
 use super::processes::{describe_consumer, parameters};
@@ -21,11 +22,11 @@ use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
 use super::{ServiceRef, find_service};
+use crate::Operations;
 use crate::governance::shares::{RoutedShare, routed_shares};
 use crate::governance::{ServiceClauses, unresponsive_consumers};
 use crate::masking::is_secret_entry;
 use crate::monitor::{CallRates, CallTotals, GroupBy};
-use crate::{OperationResult, Operations};
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);
@@ -192,11 +193,7 @@ fn retain_callees(standings: &mut Vec<Arc<ServiceHealth>>, applications: &BTreeS
 
 impl Operations {
     /// Shows the callers and callees of a service, and the share of each instance.
-    pub async fn get_traffic(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: GetTraffic,
-    ) -> OperationResult<ServiceTraffic> {
+    pub async fn get_traffic(self: &Arc<Self>, caller: &Caller, request: GetTraffic) -> ApiResult<ServiceTraffic> {
         let snapshot = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&snapshot, caller, wanted)?;

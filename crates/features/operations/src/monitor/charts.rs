@@ -12,15 +12,16 @@ use orana_catalog::{Snapshot, application_directory};
 use orana_core::{Secret, Timestamp};
 use orana_member::wall_time;
 use orana_state::InstanceEvent;
+use orana_transport::{ApiError, ApiResult};
 
 use super::chart_scope::ChartScope;
 use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
+use crate::Operations;
 use crate::audit::AuditQuery;
 use crate::events::EventQuery;
 use crate::inventory::{ServiceRef, find_service, services_in};
 use crate::search_words::SearchWords;
-use crate::{OperationError, OperationResult, Operations};
 
 const MAX_POINTS: u32 = 300;
 const DEFAULT_SPAN_MINUTES: u32 = 60;
@@ -29,10 +30,10 @@ const MAX_RELEASE_MARKS: usize = 200;
 const MAX_CHANGE_MARKS: usize = 30;
 
 /// The query of a request at the time `now`, with steps that the store can give.
-fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> OperationResult<SeriesQuery> {
+fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> ApiResult<SeriesQuery> {
     let is_of_hosts = by == GroupBy::Host || request.host.is_some();
     if is_of_hosts && (request.service.is_some() || request.method.is_some()) {
-        return Err(OperationError::invalid(
+        return Err(ApiError::invalid(
             "host",
             message!(
                 StatisticsOfHosts,
@@ -46,7 +47,7 @@ fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> OperationResult
         None => to.saturating_sub(DEFAULT_SPAN_MINUTES),
     };
     if from >= to || to - from > MAX_SPAN_MINUTES {
-        return Err(OperationError::invalid(
+        return Err(ApiError::invalid(
             "from",
             message!(StatisticsPeriod, "expected a time before `to`, by at most 31 days"),
         ));
@@ -73,7 +74,7 @@ fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> OperationResult
 }
 
 /// Checks the caller's scopes, and names the service as the reports do.
-fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> OperationResult<()> {
+fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> ApiResult<()> {
     if let Some(id) = &query.service
         && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &query.namespace, &None))
     {
@@ -94,7 +95,7 @@ fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> O
 
 impl Operations {
     /// Shows calls, errors and times over time.
-    pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> OperationResult<Series> {
+    pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> ApiResult<Series> {
         let now = wall_time();
         let mut query = to_query(&request, GroupBy::Nothing, now)?;
         let snapshot = self.catalog.view(caller).await?;
@@ -134,7 +135,7 @@ impl Operations {
     }
 
     /// Lists calls by service, method, application or host, the most calls first.
-    pub async fn list_top(self: &Arc<Self>, caller: &Caller, request: ListTop) -> OperationResult<TopList> {
+    pub async fn list_top(self: &Arc<Self>, caller: &Caller, request: ListTop) -> ApiResult<TopList> {
         let pages = self.pages(&request);
         let ListTop {
             namespace,
@@ -226,7 +227,7 @@ impl Operations {
         snapshot: Snapshot,
         caller: &Caller,
         query: &SeriesQuery,
-    ) -> OperationResult<Vec<SeriesMark>> {
+    ) -> ApiResult<Vec<SeriesMark>> {
         let period = AuditQuery {
             namespace: query.namespace.clone(),
             from: Some(start_of_minute(query.from)),

@@ -10,11 +10,11 @@ use orana_api::client::{HttpClient, HttpSettings, excerpt};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_core::percent;
 use orana_state::Address;
+use orana_transport::ApiError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery};
-use crate::OperationError;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// The version in a call of a service that has none.
@@ -164,7 +164,7 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
     )
 }
 
-pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<SeriesPoint>, OperationError> {
+pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<SeriesPoint>, ApiError> {
     let client = HttpClient::new(HttpSettings::new(TIMEOUT, MAX_RESPONSE_BYTES));
     let columns = try_join_all(COLUMNS.map(|column| read_column(&client, server, query, column))).await;
     columns.map(|columns| columns.concat()).map_err(|reason| {
@@ -172,7 +172,7 @@ pub(super) async fn query(server: &str, query: &SeriesQuery) -> Result<Vec<Serie
         if let Some((account, _)) = server.split_once("://").and_then(|(_, rest)| rest.rsplit_once('@')) {
             detail = detail.replace(&format!("{account}@"), "");
         }
-        OperationError::new(ProblemCode::BadGateway, detail)
+        ApiError::new(ProblemCode::BadGateway, detail)
     })
 }
 

@@ -11,10 +11,11 @@ use orana_member::wall_time;
 use orana_rpc::dubbo::RpcServer;
 use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp};
+use orana_transport::ApiError;
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage};
 
 use super::report_namespace::ReportNamespaces;
-use crate::{OperationError, Operations};
+use crate::Operations;
 
 const INTERFACES: [(JavaPackage, &str); 2] = [
     (JavaPackage::Apache, "org.apache.dubbo.monitor.MonitorService"),
@@ -138,14 +139,14 @@ async fn keep_registered(
     operations: &Operations,
     paths: &[String],
     lease: &mut Option<LeaseId>,
-) -> Result<(), OperationError> {
+) -> Result<(), ApiError> {
     let is_renewed = match *lease {
         Some(lease) => operations.member.renew_lease(lease, Instant::now())?,
         None => false,
     };
     if !is_renewed {
         let mut secret = [0; 16];
-        getrandom::fill(&mut secret).map_err(OperationError::internal)?;
+        getrandom::fill(&mut secret).map_err(ApiError::internal)?;
         let grant = CommandAction::Grant {
             period_ms: LEASE_PERIOD.as_millis() as u32,
             secret,

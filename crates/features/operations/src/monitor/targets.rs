@@ -22,10 +22,11 @@ use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service};
 use orana_core::Timestamp;
 use orana_member::wall_time;
+use orana_transport::ApiResult;
 
+use crate::Operations;
 use crate::inventory::{describe_health, may_read_details, services_in};
 use crate::limits::wait_for_turn;
-use crate::{OperationResult, Operations};
 use labels::LabelSet;
 
 /// The services that a caller may read.
@@ -116,7 +117,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: ListPrometheusTargets,
-    ) -> OperationResult<PrometheusTargetList> {
+    ) -> ApiResult<PrometheusTargetList> {
         let namespace = request.namespace.clone();
         let list = move |readable: &ReadableServices| processes::list_targets(readable, &request);
         self.list_targets(caller, namespace, list).await
@@ -132,7 +133,7 @@ impl Operations {
         caller: &Caller,
         namespace: Option<String>,
         service: Option<String>,
-    ) -> OperationResult<PrometheusTargetList> {
+    ) -> ApiResult<PrometheusTargetList> {
         let list = move |readable: &ReadableServices| nacos::list_targets(readable, service.as_deref());
         self.list_targets(caller, namespace, list).await
     }
@@ -142,7 +143,7 @@ impl Operations {
         caller: &Caller,
         namespace: Option<String>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
-    ) -> OperationResult<PrometheusTargetList> {
+    ) -> ApiResult<PrometheusTargetList> {
         let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
         let snapshot = self.catalog.view(caller).await?;
         let caller = caller.clone();

@@ -9,8 +9,7 @@ use orana_api::site_offer::{MAX_OFFER_BYTES, OfferPage, ReadOffer};
 use orana_api::sites::{LinkState, is_site_name};
 use orana_catalog::LinkRecord;
 use orana_tls::{TlsClient, TlsClientFiles};
-
-use crate::shorten;
+use orana_transport::shorten;
 
 /// Time for a page, beyond the time for which the other site may wait.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

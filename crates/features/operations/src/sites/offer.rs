@@ -9,12 +9,13 @@ use orana_api::ProblemCode;
 use orana_api::site_offer::{OfferPage, OfferedDirectory, OfferedInstance, ReadOffer};
 use orana_catalog::{OfferedEntry, REVISION_KEY, offered_document};
 use orana_state::{InstanceKind, ServiceDirectory, State};
+use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
 use super::offer_log::{OfferChange, OfferLog};
 use super::settings::link_filter;
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 const MAX_WAIT: Duration = Duration::from_secs(30);
 /// A page ends with the change that fills it.
@@ -137,8 +138,8 @@ impl Operations {
     ///
     /// # Errors
     /// If this site has no name, or this member no quorum.
-    pub async fn read_offer(self: &Arc<Self>, caller: &Caller, request: ReadOffer) -> OperationResult<OfferPage> {
-        let nameless = || OperationError::conflict("this site has no name; start its members with `--site NAME`");
+    pub async fn read_offer(self: &Arc<Self>, caller: &Caller, request: ReadOffer) -> ApiResult<OfferPage> {
+        let nameless = || ApiError::conflict("this site has no name; start its members with `--site NAME`");
         let site = self.catalog.site().ok_or_else(nameless)?;
         let view = Arc::new(OfferView {
             caller: caller.clone(),
@@ -175,17 +176,17 @@ impl Operations {
             tokio::select! {
                 _ = changes.changed() => sleep_until(rested.min(deadline)).await,
                 () = sleep_until(deadline) => {}
-                () = self.stopped() => return Err(OperationError::new(ProblemCode::Unavailable, "shutting down")),
+                () = self.stopped() => return Err(ApiError::new(ProblemCode::Unavailable, "shutting down")),
             }
         }
     }
 
     /// The lists of a minority can be old, and have provisional instances.
-    fn check_offering(&self) -> OperationResult<()> {
+    fn check_offering(&self) -> ApiResult<()> {
         self.member.check_quorum()?;
         if self.member.is_provisional() {
             let detail = "this member still merges its provisional registrations";
-            return Err(OperationError::new(ProblemCode::Unavailable, detail));
+            return Err(ApiError::new(ProblemCode::Unavailable, detail));
         }
         Ok(())
     }

@@ -8,8 +8,7 @@ use orana_access::{AccessScopes, site_key_of_token};
 use orana_api::sites::{AddSite, SITE_NAME_RULE, is_site_name};
 use orana_catalog::LinkRecord;
 use orana_state::Zxid;
-
-use crate::{OperationError, OperationResult};
+use orana_transport::{ApiError, ApiResult};
 
 const DEFAULT_KEEP: Duration = Duration::from_secs(600);
 const MIN_KEEP: Duration = Duration::from_secs(1);
@@ -21,58 +20,49 @@ const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 512 << 10;
 
 /// The places that a link copies. Both sites apply it.
-pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> OperationResult<AccessScopes> {
+pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> ApiResult<AccessScopes> {
     let of_namespaces = namespaces.iter().map(|name| format!("namespace:{name}"));
     let of_services = services.iter().map(|pattern| format!("service:{pattern}"));
     let scopes: Vec<String> = of_namespaces.chain(of_services).collect();
-    AccessScopes::parse(&scopes).map_err(|reason| OperationError::field("services", reason))
+    AccessScopes::parse(&scopes).map_err(|reason| ApiError::field("services", reason))
 }
 
 /// The link that a request describes. `own_site` is the name of this site.
-pub(super) fn check_link(own_site: Option<&str>, request: &AddSite) -> OperationResult<LinkRecord> {
+pub(super) fn check_link(own_site: Option<&str>, request: &AddSite) -> ApiResult<LinkRecord> {
     if !is_site_name(&request.name) {
-        return Err(OperationError::field("name", format!("expected {SITE_NAME_RULE}")));
+        return Err(ApiError::field("name", format!("expected {SITE_NAME_RULE}")));
     }
     let Some(own_site) = own_site else {
         let detail = "this site has no name; start its members with `--site NAME` before it follows another one";
-        return Err(OperationError::conflict(detail));
+        return Err(ApiError::conflict(detail));
     };
     if own_site == request.name {
         let reason = format!("`{own_site}` is the name of this site; each site needs a name of its own");
-        return Err(OperationError::field("name", reason));
+        return Err(ApiError::field("name", reason));
     }
     if !(1..=MAX_URLS).contains(&request.urls.len()) {
-        return Err(OperationError::field(
-            "urls",
-            format!("expected 1 to {MAX_URLS} addresses"),
-        ));
+        return Err(ApiError::field("urls", format!("expected 1 to {MAX_URLS} addresses")));
     }
     let urls = request.urls.iter().map(|url| check_url(url, request.allow_plain));
     let urls: Result<Vec<String>, &str> = urls.collect();
-    let urls = urls.map_err(|reason| OperationError::field("urls", reason))?;
+    let urls = urls.map_err(|reason| ApiError::field("urls", reason))?;
     let keep = request.keep.map_or(DEFAULT_KEEP, |keep| keep.0);
     if !(MIN_KEEP..=MAX_KEEP).contains(&keep) {
-        return Err(OperationError::field("keep", "expected a duration from `1s` to `7d`"));
+        return Err(ApiError::field("keep", "expected a duration from `1s` to `7d`"));
     }
     if request.max_instances == Some(0) {
-        return Err(OperationError::field("max_instances", "expected at least 1"));
+        return Err(ApiError::field("max_instances", "expected at least 1"));
     }
     if request.ca.as_ref().is_some_and(|ca| ca.len() > MAX_CA_BYTES) {
-        return Err(OperationError::field(
-            "ca",
-            format!("expected at most {MAX_CA_BYTES} bytes"),
-        ));
+        return Err(ApiError::field("ca", format!("expected at most {MAX_CA_BYTES} bytes")));
     }
     if request.ca.as_ref().is_some_and(|ca| ca.contains("PRIVATE KEY")) {
-        return Err(OperationError::field(
-            "ca",
-            "expected only certificates, and no private key",
-        ));
+        return Err(ApiError::field("ca", "expected only certificates, and no private key"));
     }
     for (field, names) in [("namespaces", &request.namespaces), ("services", &request.services)] {
         if names.iter().any(|name| name.is_empty() || name.contains([':', '@'])) {
             let reason = "expected names or patterns such as `shop*`, without version, group, `:` and `@`";
-            return Err(OperationError::field(field, reason));
+            return Err(ApiError::field(field, reason));
         }
     }
     link_filter(&request.namespaces, &request.services)?;
@@ -84,7 +74,7 @@ pub(super) fn check_link(own_site: Option<&str>, request: &AddSite) -> Operation
     Ok(LinkRecord {
         name: request.name.clone(),
         urls,
-        key: key.map_err(|error| OperationError::field("token", error))?,
+        key: key.map_err(|error| ApiError::field("token", error))?,
         ca: request.ca.clone(),
         namespaces: request.namespaces.clone(),
         services: request.services.clone(),

@@ -7,12 +7,12 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
 use orana_core::Timestamp;
 use orana_state::{AccountId, Area, Record};
+use orana_transport::shorten;
 use serde::{Deserialize, Serialize};
 
 use super::format::MessageBudget;
 use crate::fair_share::{Charge, take_turns};
 use crate::inventory::problems::{ProblemAccounts, summarize};
-use crate::shorten;
 
 /// Further problems are announced when others have ended, or in place of those of an account or namespace that has more.
 const MAX_ANNOUNCED: usize = 500;

@@ -16,6 +16,7 @@ use orana_state::audit::AuditEntry;
 use orana_state::drain::WHOLE_SITE;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State, Zxid};
 use orana_tls::{TlsClient, TlsClientFiles};
+use orana_transport::{ApiError, ApiResult, shorten};
 use tokio::time::MissedTickBehavior;
 
 use super::format::{MessageBudget, OutgoingMessage, build_request, check_response};
@@ -24,7 +25,7 @@ use super::{DeliveryHistory, WebhookTarget, unknown_webhook};
 use crate::events::{EventLog, type_of_change};
 use crate::inventory::problems::short_hash;
 use crate::operations::record_change;
-use crate::{OperationError, OperationResult, Operations, audit, shorten};
+use crate::{Operations, audit};
 
 /// A target gets at most one message in each round. DingTalk blocks a robot that sends more than 20 in a minute.
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
@@ -118,7 +119,7 @@ fn plan_message(
     name: &str,
     history: &ProblemHistory,
     scanned: i64,
-) -> OperationResult<PlannedMessage> {
+) -> ApiResult<PlannedMessage> {
     let target = WebhookTarget::read(state, name)?;
     let stored = WebhookProgress::load(state, &[name])?.ok_or_else(|| unknown_webhook(name))?;
     let mut progress = stored.value.clone();
@@ -256,12 +257,7 @@ impl Operations {
     }
 
     /// Sends what is new for a target. Returns the revision up to which it needs nothing more from the audit log.
-    async fn notify_target(
-        self: &Arc<Self>,
-        name: &str,
-        history: Arc<ProblemHistory>,
-        scanned: i64,
-    ) -> OperationResult<i64> {
+    async fn notify_target(self: &Arc<Self>, name: &str, history: Arc<ProblemHistory>, scanned: i64) -> ApiResult<i64> {
         let owned_name = name.to_owned();
         let plan = move |operations: &Operations| {
             plan_message(
@@ -292,11 +288,11 @@ impl Operations {
         self.write_webhook_state(writes).await?;
         match delivery.error {
             None => Ok(progress.revision),
-            Some(error) => Err(OperationError::new(ProblemCode::BadGateway, error)),
+            Some(error) => Err(ApiError::new(ProblemCode::BadGateway, error)),
         }
     }
 
-    pub(super) async fn write_webhook_state(&self, writes: Vec<RecordWrite>) -> OperationResult<()> {
+    pub(super) async fn write_webhook_state(&self, writes: Vec<RecordWrite>) -> ApiResult<()> {
         let action = CommandAction::Audited(Box::new(record_change(writes)));
         self.member.propose(Command::of_server(action)).await?.result?;
         Ok(())

@@ -15,10 +15,9 @@ use futures_util::stream::poll_fn;
 use orana_access::Caller;
 use orana_core::audit::AuditEvent;
 use orana_member::{Backup, MemberHandle, block_in_place};
+use orana_transport::ApiError;
+use orana_transport::routing::BinaryBody;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
-
-use super::routing::BinaryBody;
-use crate::http::ApiError;
 
 /// Parts of about 256 KiB that wait for a slow client.
 const MAX_WAITING_PARTS: usize = 4;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use orana_access::{Caller, Role};
+use orana_api::Message;
 use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
     RemoveMember, ReplaceMember, ResyncMember, TransferLeadership,
@@ -15,10 +16,9 @@ use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
 use orana_operations::{describe_member_role, describe_provisional, describe_state_check};
-
-use super::routing::RouteAccess::AdminOrServerUser;
-use super::routing::{ResponseHead, Routes, route};
-use crate::http::ApiError;
+use orana_transport::ApiError;
+use orana_transport::routing::RouteAccess::AdminOrServerUser;
+use orana_transport::routing::{ResponseHead, Routes, route};
 
 /// Maximum time for which `add` waits until a learner has received the data.
 const VOTE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -42,8 +42,8 @@ pub(super) fn add_routes(router: Routes, member: &MemberHandle) -> Routes {
         .add(member, route(AdminOrServerUser, resync_member))
 }
 
-fn conflict(reason: impl Into<String>) -> ApiError {
-    ApiError::new(StatusCode::CONFLICT, reason)
+fn conflict(reason: impl Into<Message>) -> ApiError {
+    ApiError::of_status(StatusCode::CONFLICT, reason)
 }
 
 async fn describe_cluster(own: &MemberHandle) -> Cluster {
@@ -197,7 +197,7 @@ async fn change(member: &MemberHandle, change: ChangeRequest) -> Result<Cluster,
 fn parse_id(text: &str) -> Result<MemberId, ApiError> {
     match u64::from_str_radix(text, 16) {
         Ok(id) if text.bytes().all(|byte| byte.is_ascii_hexdigit()) => Ok(MemberId(id)),
-        _ => Err(ApiError::new(
+        _ => Err(ApiError::of_status(
             StatusCode::BAD_REQUEST,
             format!("`{}` is not a member ID", text.escape_debug()),
         )),

@@ -13,8 +13,8 @@ use orana_api::client::ApiClient;
 use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_console::ConsoleContext;
 use orana_operations::Operations;
-
-use crate::http::{ApiError, PathPrefix, read_limited_body};
+use orana_transport::ApiError;
+use orana_transport::http::{PathPrefix, read_limited_body};
 
 /// A form encodes each byte of a text with up to three, and has some more fields.
 const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (1 << 20);

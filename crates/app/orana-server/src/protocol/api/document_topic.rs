@@ -11,10 +11,10 @@ use orana_catalog::{
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, MemberHandle};
 use orana_state::State;
+use orana_transport::ApiError;
 
 use super::documents::Document;
 use super::instance_server::InstanceServer;
-use crate::http::ApiError;
 
 const MAX_REASON_BYTES: usize = 300;
 

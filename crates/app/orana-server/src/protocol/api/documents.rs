@@ -20,11 +20,12 @@ use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, CommandAction, NodeLifetime, Permission, RejectionReason, State, WriteOp, path};
+use orana_transport::ApiError;
+use orana_transport::http::read_limited_body;
 use orana_wire::nacos::content_md5;
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
-use crate::http::{ApiError, read_limited_body};
 
 /// Limits the number of directories that one request creates.
 const MAX_LEVELS: usize = 16;
@@ -325,7 +326,7 @@ async fn delete_node(server: &InstanceServer, path: Arc<str>) -> Result<(), ApiE
 }
 
 fn changed_by_another_client() -> ApiError {
-    ApiError::new(
+    ApiError::of_status(
         StatusCode::PRECONDITION_FAILED,
         "another client has changed the document; read it again",
     )

@@ -8,6 +8,7 @@ use orana_member::{
     ClientShare, MemberHandle, PendingWakeups, Reservation, WatchEvent, WatchHandle, WatchKind, WatchObserver,
 };
 use orana_state::ServiceDirectory;
+use orana_transport::ApiError;
 use tokio::sync::Notify;
 
 use super::document_topic::DocumentTopic;
@@ -15,7 +16,6 @@ use super::documents::Document;
 use super::instance_list::{encode, encode_since, to_json};
 use super::instance_server::InstanceServer;
 use super::interfaces::RegistryRoot;
-use crate::http::ApiError;
 
 /// Something that the client follows.
 pub(super) struct Topic {

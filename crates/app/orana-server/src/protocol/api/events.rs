@@ -21,6 +21,8 @@ use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use orana_access::Role;
 use orana_api::instances::TopicPosition;
 use orana_state::Zxid;
+use orana_transport::ApiError;
+use orana_transport::http::read_body;
 use serde::Deserialize;
 use tokio::sync::watch;
 
@@ -30,7 +32,6 @@ use super::instance_server::{InstanceServer, NamespaceQuery, ReportedIdentity};
 use super::open_streams::StreamEntry;
 use super::operator;
 use super::shared_lease::LeaseBinding;
-use crate::http::{ApiError, read_body};
 
 /// Maximum number of topics of one request.
 const MAX_TOPICS: usize = 10_000;
@@ -166,7 +167,7 @@ pub(super) async fn watch_revisions(
     let positions: BTreeMap<String, Option<TopicPosition>> = serde_json::from_slice(&body).map_err(|error| {
         let detail =
             format!("expected a JSON object such as {{\"service:shop\": 12, \"service:cart\": null}}: {error}");
-        ApiError::new(StatusCode::BAD_REQUEST, detail)
+        ApiError::of_status(StatusCode::BAD_REQUEST, detail)
     })?;
     let latest = positions.values().flatten().map(TopicPosition::revision).max();
     server.catch_up_with(latest).await?;

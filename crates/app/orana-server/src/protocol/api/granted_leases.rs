@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_state::LeaseId;
-
-use crate::http::ApiError;
+use orana_transport::ApiError;
 
 /// An address gets one lease for this many bytes of `max-state-bytes`: about 2 % of it.
 const STATE_BYTES_FOR_EACH_LEASE: u64 = 10_000;

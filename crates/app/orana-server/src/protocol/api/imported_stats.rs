@@ -8,8 +8,7 @@ use orana_core::NamespaceId;
 use orana_member::MemberHandle;
 use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
 use orana_state::{CommandAction, CommandEffect, RejectionReason, State, Zxid};
-
-use crate::http::ApiError;
+use orana_transport::ApiError;
 
 /// The state is locked while one request is applied.
 const MAX_STATS: usize = 1000;

@@ -13,14 +13,15 @@ use orana_state::{
     Area, ClientProtocol, CommandAction, LeaseId, RecordWrite, RegistrationKey, RegistrationOwner, RejectionReason,
     path,
 };
+use orana_transport::ApiError;
+use orana_transport::http::{read_body, read_limited_body};
+use orana_transport::routing::BinaryBody;
 use orana_wire::eureka::{DocumentFormat, InstanceInfo, decode_registration};
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, PathName, decode_path};
-use super::routing::BinaryBody;
 use super::shared_lease::LeaseToken;
-use crate::http::{ApiError, read_body, read_limited_body};
 
 const MAX_CHECKPOINT_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
@@ -51,7 +52,7 @@ enum CopyOutcome {
 pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
     let request: CopyRequest = serde_json::from_slice(&read_body(body).await?).map_err(|error| {
         let detail = format!("the body is not a list of copies: {error}");
-        ApiError::new(StatusCode::BAD_REQUEST, detail)
+        ApiError::of_status(StatusCode::BAD_REQUEST, detail)
     })?;
     let lease = LeaseToken::from_field(&request.lease)?.find(&server).await?;
     let removed = request.removed.iter();
@@ -162,7 +163,7 @@ pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) ->
     });
     let checkpoint = checkpoint.ok_or_else(|| {
         let detail = format!("nothing was imported from `{source}`");
-        ApiError::new(StatusCode::NOT_FOUND, detail)
+        ApiError::of_status(StatusCode::NOT_FOUND, detail)
     })?;
     Ok(([(header::CONTENT_TYPE, "application/octet-stream")], checkpoint).into_response())
 }

@@ -14,11 +14,11 @@ use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
 use orana_core::registry::tree;
 use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
+use orana_transport::ApiError;
+use orana_transport::units::parse_duration;
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
-use crate::http::ApiError;
-use crate::units::parse_duration;
 
 /// Maximum time for which a request waits. Connections without traffic are closed later.
 const MAX_WAIT: Duration = Duration::from_secs(120);

@@ -15,6 +15,9 @@ use orana_core::{Address, NamespaceId};
 use orana_member::MemberHandle;
 use orana_operations::Operations;
 use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, ServiceDirectory, is_provisional_revision};
+use orana_transport::ApiError;
+use orana_transport::http::HttpConnection;
+use orana_transport::traffic::TrafficCounters;
 use serde::Deserialize;
 use tokio::sync::watch;
 
@@ -23,8 +26,6 @@ use super::imports::CopyTranslators;
 use super::limits::ApiLimits;
 use super::new_instance::service_directory;
 use super::open_streams::OpenStreams;
-use crate::http::{ApiError, HttpConnection};
-use crate::traffic::TrafficCounters;
 
 /// The state of the routes for applications and of all streams. The HTTP ports of a server share it.
 pub(crate) struct InstanceApi {
@@ -193,8 +194,8 @@ pub(super) fn decode_path<T>(path: Result<Path<T>, PathRejection>) -> Result<T, 
     path.map(|Path(names)| names).map_err(|rejection| match &rejection {
         PathRejection::FailedToDeserializePathParams(error) => match error.kind() {
             ErrorKind::InvalidUtf8InPathParam { key } => ApiError::field(key, "the decoded name is not valid UTF-8"),
-            _ => ApiError::new(rejection.status(), rejection.body_text()),
+            _ => ApiError::of_status(rejection.status(), rejection.body_text()),
         },
-        _ => ApiError::new(rejection.status(), rejection.body_text()),
+        _ => ApiError::of_status(rejection.status(), rejection.body_text()),
     })
 }

@@ -17,14 +17,15 @@ use orana_catalog::{
 };
 use orana_core::Address;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey, RegistrationOwner, ServiceDirectory};
+use orana_transport::ApiError;
+use orana_transport::http::read_body;
+use orana_transport::member_addresses::{self, AdvertisedPort};
+use orana_transport::units::format_duration;
 use serde::Deserialize;
 
 use super::instance_server::{InstanceServer, NamespaceQuery, decode_path};
 use super::new_instance::{InstanceOwner, NewInstance, check_name};
 use super::shared_lease::LeaseToken;
-use crate::http::{ApiError, read_body};
-use crate::member_addresses::{self, AdvertisedPort};
-use crate::units::format_duration;
 
 /// The service and the id in the path of a request.
 type InstancePath = Result<Path<(String, String)>, PathRejection>;

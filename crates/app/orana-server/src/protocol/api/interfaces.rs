@@ -9,11 +9,11 @@ use orana_core::NamespaceId;
 use orana_core::registry::tree;
 use orana_member::MemberHandle;
 use orana_state::{Permission, path};
+use orana_transport::ApiError;
 use serde::Deserialize;
 
 use super::documents::is_document_directory;
 use super::instance_server::{InstanceServer, NamespaceQuery};
-use crate::http::ApiError;
 
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]

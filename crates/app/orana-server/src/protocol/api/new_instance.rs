@@ -8,10 +8,10 @@ use orana_catalog::{application_directory, read_tree_node};
 use orana_core::registry::tree;
 use orana_core::{Address, split_host_port};
 use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metadata, path};
+use orana_transport::ApiError;
+use orana_transport::units::parse_duration;
 
 use super::shared_lease::LeaseToken;
-use crate::http::ApiError;
-use crate::units::parse_duration;
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
 const TTL_LIMITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);

@@ -15,10 +15,9 @@ use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::{BoxFuture, Secret};
 use orana_operations::Operations;
-
-use super::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
-use super::routing::{RequestCheck, RequestScope, ResponseHead, Routes, route};
-use crate::http::ApiError;
+use orana_transport::ApiError;
+use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
+use orana_transport::routing::{RequestCheck, RequestScope, ResponseHead, Routes, route};
 
 pub(super) struct CheckedOperations(pub(super) Arc<Operations>);
 

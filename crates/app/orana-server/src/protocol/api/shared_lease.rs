@@ -13,6 +13,10 @@ use axum::response::{IntoResponse, Response};
 use orana_api::instances::{GrantedLease, INSTANCES_HEADER, LeaseRequest, MEMBERS_HEADER, PROVISIONAL_HEADER};
 use orana_member::{LeaseHolder, MemberHandle, PendingWakeups};
 use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason};
+use orana_transport::ApiError;
+use orana_transport::http::read_body;
+use orana_transport::member_addresses::{self, AdvertisedPort};
+use orana_transport::units::format_duration;
 use serde_json::{Map, Value};
 use sha1::{Digest, Sha1};
 use subtle::ConstantTimeEq;
@@ -20,9 +24,6 @@ use tokio::sync::Notify;
 
 use super::instance_server::{InstanceServer, decode_path};
 use super::new_instance::parse_ttl;
-use crate::http::{ApiError, read_body};
-use crate::member_addresses::{self, AdvertisedPort};
-use crate::units::format_duration;
 
 const MAX_RETRY_SECONDS: u32 = 3;
 /// How often a binding looks whether quorum has been restored.
@@ -233,7 +234,7 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         b"" => parse_ttl(None)?,
         body => {
             let fields: Map<String, Value> = serde_json::from_slice(body).map_err(|error| {
-                ApiError::new(
+                ApiError::of_status(
                     StatusCode::BAD_REQUEST,
                     format!("the body is not a JSON object: {error}"),
                 )

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use orana_access::Role::{Operator, Reader, Viewer};
 use orana_operations::Operations;
-
-use super::routing::RouteAccess::{AdminOrServerUser, RoleButNoGuest, RoleEverywhere};
-use super::routing::{Routes, route};
+use orana_transport::routing::RouteAccess::{AdminOrServerUser, RoleButNoGuest, RoleEverywhere};
+use orana_transport::routing::{Routes, route};
 
 pub(super) fn add_routes(router: Routes, on: &Arc<Operations>) -> Routes {
     router

@@ -7,12 +7,12 @@ use std::time::Duration;
 use orana_member::supervisor::Supervisor;
 use orana_rpc::ExportGuard;
 use orana_rpc::dubbo::{RpcServer, ServerOptions};
+use orana_transport::admission::{ClientListener, RpcSupervisor, TransportSettings};
 use orana_wire::dubbo::url::JavaPackage;
 use tokio::sync::watch;
 
 use super::adapter::DubboAdapter;
 use super::service::RegistryService;
-use crate::admission::{ClientListener, RpcSupervisor, TransportSettings};
 
 /// The port with its services.
 pub(crate) struct DubboListener {

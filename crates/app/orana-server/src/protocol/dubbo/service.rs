@@ -10,6 +10,7 @@ use orana_rpc::{
     ArgumentDecoder, CallPlacement, Context, MethodDefinition, Service, ServiceDefinition, decode_arguments,
     encode_reply,
 };
+use orana_transport::admission::RequestPermit;
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage, UrlList};
 use orana_wire::hessian::Value;
 
@@ -17,7 +18,6 @@ use super::adapter::DubboAdapter;
 use super::notifier::RemoteListener;
 use super::query::SubscriptionQuery;
 use super::{access, exception};
-use crate::admission::RequestPermit;
 
 /// Index of the listener argument of `subscribe` and `unsubscribe`.
 const LISTENER_ARGUMENT: usize = 1;

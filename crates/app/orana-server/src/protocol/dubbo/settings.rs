@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::admission::TransportSettings;
+use orana_transport::admission::TransportSettings;
 
 /// Each field is the server setting of that name, with the prefix `dubbo-`.
 #[derive(Clone, Debug)]

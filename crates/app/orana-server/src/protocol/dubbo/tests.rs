@@ -8,6 +8,7 @@ use orana_core::{BoxFuture, RpcError, RpcErrorCode, ServiceUrl};
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberConfig, MemberHandle};
 use orana_state::{AclEntry, Command, CommandAction, CommandEffect, LeaseId, NodeLifetime, WriteOp, path};
+use orana_transport::admission::TransportSettings;
 
 use super::adapter::DubboAdapter;
 use super::client_session::ClientSession;
@@ -17,7 +18,6 @@ use super::publisher::ListPublisher;
 use super::query::SubscriptionQuery;
 use super::settings::DubboSettings;
 use super::subscription::{ClientSubscription, NotifyListener};
-use crate::admission::TransportSettings;
 
 async fn member(dir: &Path) -> MemberHandle {
     let config = MemberConfig::new(dir);

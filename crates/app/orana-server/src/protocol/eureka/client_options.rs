@@ -5,11 +5,11 @@ use axum::extract::Query;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, header};
 use axum::response::{IntoResponse, Response};
+use orana_transport::gzip;
 use orana_wire::eureka::{DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus};
 
 use super::application_list::DocumentStyle;
 use super::error::EurekaError;
-use crate::protocol::gzip;
 
 /// The client wants short documents.
 const EUREKA_ACCEPT: HeaderName = HeaderName::from_static("x-eureka-accept");

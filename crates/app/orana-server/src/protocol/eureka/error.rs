@@ -5,6 +5,7 @@ use axum::response::{IntoResponse, Response};
 use orana_access::AccessDenied;
 use orana_catalog::{CatalogError, NotOwner};
 use orana_member::MemberError;
+use orana_transport::shorten;
 use orana_wire::eureka::EurekaDecodeError;
 
 /// The reason. Its text is the body of the response, for people.
@@ -80,7 +81,7 @@ impl IntoResponse for EurekaError {
             // Clients of Spring Cloud 2021 decode the body as an instance, and never register again if that
             // fails.
             EurekaError::NotFound => self.status().into_response(),
-            error => (error.status(), crate::http::shorten(&error) + "\n").into_response(),
+            error => (error.status(), shorten(&error) + "\n").into_response(),
         }
     }
 }

@@ -12,6 +12,7 @@ use orana_catalog::{Access, ClientLabel, ListRead, application_directory};
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_transport::http::read_limited_body;
 use orana_wire::eureka::{
     DocumentFormat, InstanceInfo, InstanceStatus, decode_registration, decode_replication, encode_replication_results,
 };
@@ -24,7 +25,6 @@ use super::list_cache::ListKey;
 use super::registrar::{EurekaRegistrar, Renewal, RenewalResult};
 use super::request::{EurekaRequest, InstanceName};
 use super::{EurekaAdapter, replication};
-use crate::http::read_limited_body;
 
 /// Maximum size of a registration.
 const MAX_INSTANCE_BYTES: usize = 1 << 20;

@@ -14,10 +14,10 @@ use bytes::Bytes;
 use orana_catalog::Catalog;
 use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, PushPacer, TopicPace, wall_time};
+use orana_transport::gzip::compress;
 
 use super::application_list::{ApplicationList, DocumentStyle, sees_all};
 use super::error::EurekaError;
-use crate::protocol::gzip::compress;
 
 /// Answers that took less are never reused after a change, so that clients read what they have written.
 const MIN_REUSED_COST: Duration = Duration::from_millis(5);

@@ -4,8 +4,7 @@ use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
 use orana_core::BoxFuture;
-
-use crate::http::ApiError;
+use orana_transport::ApiError;
 
 /// The requests of Nacos tools that run the same code as an operator's, with the same plan, audit entry and undo.
 pub trait NacosFeatures: Send + Sync {

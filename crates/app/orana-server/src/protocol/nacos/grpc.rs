@@ -47,17 +47,19 @@ use orana_catalog::{
 };
 use orana_member::MemberHandle;
 use orana_state::{LeaseId, ServiceDirectory};
+use orana_transport::scheduler::Scheduler;
+use orana_transport::traffic::TrafficCounters;
 use tokio::sync::Semaphore;
 
 use super::naming::NamingService;
-use crate::scheduler::Scheduler;
-use crate::traffic::TrafficCounters;
 use connection_table::ConnectionTable;
 use previous_connections::PreviousConnections;
 use service_topics::ServiceTopics;
 
 pub(crate) use listener::{NacosGrpcListener, grpc_address};
-pub(crate) use request::{connection_id, origin_without_port};
+pub(crate) use request::connection_id;
+#[cfg(test)]
+pub(crate) use request::origin_without_port;
 
 /// Limits how many fuzzy watch requests list the names of a namespace at the same time.
 const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;

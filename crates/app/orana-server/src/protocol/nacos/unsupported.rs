@@ -6,10 +6,10 @@
 
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
+use orana_transport::shorten;
 use serde_json::json;
 
 use super::http::RequestParameters;
-use crate::http::shorten;
 
 /// The code of Nacos for an error of the server.
 const SERVER_ERROR: u32 = 30000;

@@ -13,6 +13,7 @@ use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
 use orana_state::audit::USER_SCHEME;
 use orana_state::{ClientIdentities, ClientIdentity, Command, CommandAction};
+use orana_transport::admission::ClientRoute;
 use orana_wire::zookeeper::data::session_password;
 use orana_wire::zookeeper::request::AuthRequest;
 use orana_wire::zookeeper::response::token_body;
@@ -23,7 +24,6 @@ use super::auth;
 use super::client_connection::ClientConnection;
 use super::request_permissions::{self, RequestPermissions};
 use super::response_queue::{CloseState, DeferredRequest};
-use crate::admission::ClientRoute;
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

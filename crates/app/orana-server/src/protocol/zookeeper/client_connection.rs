@@ -2,7 +2,8 @@
 //! receives the results of its writes, watch events and the end of its session.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,7 @@ use orana_member::{
 use orana_state::acl::permits;
 use orana_state::ensemble::CONFIG_PATH;
 use orana_state::{ClientIdentities, CommandEffect, CommandOutcome, Permission, RejectionReason, State};
+use orana_transport::admission::AdmittedClient;
 use orana_wire::zookeeper::request::decode_request;
 use orana_wire::zookeeper::response::data_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
@@ -28,7 +30,6 @@ use super::response_queue::{CloseState, DeferredRequest, ResponseQueue, WriteRes
 use super::session::{self, ResumedSession, SessionLease};
 use super::socket_writer::SocketWriter;
 use super::stats::LatencyStats;
-use crate::admission::AdmittedClient;
 
 pub(super) struct ClientConnection {
     /// Reference to itself, to register as the holder of its session.

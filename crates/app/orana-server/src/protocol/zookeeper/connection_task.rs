@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use bytes::{Buf, BytesMut};
 use orana_tls::StreamReadHalf;
+use orana_transport::admission::{ByteClaim, OpenedConnection};
 use orana_wire::zookeeper::frame::next_frame;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
@@ -22,7 +23,6 @@ use super::login_progress::LoginProgress;
 use super::request::ProtocolError;
 use super::response_queue::{CloseState, READ_PAUSE_BYTES};
 use super::socket_writer::SocketWriter;
-use crate::admission::{ByteClaim, OpenedConnection};
 
 /// Maximum bytes per read. There is one read buffer per thread, so idle connections need none.
 const READ_BUFFER_BYTES: usize = 64 * 1024;

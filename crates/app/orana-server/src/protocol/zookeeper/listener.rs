@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_transport::admission::ClientListener;
 use tokio::sync::watch;
 
 use super::adapter::ZooKeeperAdapter;
 use super::connection_task;
-use crate::admission::ClientListener;
 
 /// Maximum time for which a stopping member serves clients that make no pause.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use orana_state::LeaseId;
+use orana_transport::admission::UnauthenticatedSession;
 use orana_wire::zookeeper::ConnectRequest;
 use orana_wire::zookeeper::frame::next_frame;
 
 use super::client_connection::ClientConnection;
-use crate::admission::UnauthenticatedSession;
 
 /// The state of one connection before its login.
 #[derive(Default)]

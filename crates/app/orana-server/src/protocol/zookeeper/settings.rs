@@ -5,8 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use orana_core::Secret;
-
-use crate::admission::TransportSettings;
+use orana_transport::admission::TransportSettings;
 
 /// A set of four-letter words.
 pub type FourLetterWords = BTreeSet<&'static str>;

@@ -13,12 +13,13 @@ use orana_catalog::{Author, ConfigId};
 use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::{AccountId, Command, CommandAction, Zxid};
+use orana_transport::ApiResult;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::decision::decide;
 use super::record::{OpenRollout, deletion, stored_rollouts};
 use super::transition::Transition;
-use crate::{OperationResult, Operations};
+use crate::Operations;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A longer time without quorum restarts the bake time. An election is shorter.
@@ -99,7 +100,7 @@ impl Operations {
     }
 
     /// Returns whether the rollout needs further rounds.
-    async fn run_round(self: &Arc<Self>, id: &ConfigId, quorum_since: Instant) -> OperationResult<bool> {
+    async fn run_round(self: &Arc<Self>, id: &ConfigId, quorum_since: Instant) -> ApiResult<bool> {
         let snapshot = self.catalog.unrestricted_view().await?;
         let read = || OpenRollout::read(snapshot.state(), id);
         let Some(mut open) = read()?.filter(|open| needs_checks(&open.record.rollout, wall_time())) else {

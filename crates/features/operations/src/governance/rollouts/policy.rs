@@ -13,11 +13,11 @@ use orana_api::{Written, message};
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, Record, State};
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{HOSTS_PLACEHOLDER, overrides_of};
-use crate::inventory::parse_namespace;
-use crate::{OperationError, OperationResult, Operations};
+use crate::Operations;
 
 /// The shortest time allows for three checks.
 const BAKE_TIMES: RangeInclusive<Duration> = Duration::from_secs(5)..=Duration::from_hours(24);
@@ -31,12 +31,12 @@ impl Record for PolicyRecord {
     const VERSION: u8 = 1;
 }
 
-pub(super) fn namespace_policy(state: &State, namespace: &str) -> OperationResult<Option<RolloutPolicy>> {
+pub(super) fn namespace_policy(state: &State, namespace: &str) -> ApiResult<Option<RolloutPolicy>> {
     Ok(PolicyRecord::load(state, &[namespace])?.map(|stored| stored.value.0))
 }
 
-fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> OperationResult<()> {
-    let invalid = |field: &str, reason: &str| Err(OperationError::field(&format!("policy.{field}"), reason));
+fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> ApiResult<()> {
+    let invalid = |field: &str, reason: &str| Err(ApiError::field(&format!("policy.{field}"), reason));
     if policy.percent.is_some_and(|percent| !(1..100).contains(&percent)) {
         return invalid("percent", "expected a number from 1 to 99");
     }
@@ -56,7 +56,7 @@ fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> OperationResult<()>
 
 impl Operations {
     /// Checks the fields that the caller has set.
-    pub(super) fn check_policy(&self, caller: &Caller, policy: &RolloutPolicy) -> OperationResult<()> {
+    pub(super) fn check_policy(&self, caller: &Caller, policy: &RolloutPolicy) -> ApiResult<()> {
         validate(policy, self.config.prometheus.is_some())?;
         // Whether a query passes tells something about any metric in Prometheus, including those of other teams.
         if policy.query.is_some() && !caller.sees_everything() {
@@ -71,7 +71,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         _: ListRolloutPolicies,
-    ) -> OperationResult<RolloutPolicyList> {
+    ) -> ApiResult<RolloutPolicyList> {
         let state = self.member.clone_state();
         let mut policies = Vec::new();
         let namespaces = state.record_names(Area::RolloutPolicies, &[]);
@@ -95,7 +95,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: SetRolloutPolicy,
-    ) -> OperationResult<Written> {
+    ) -> ApiResult<Written> {
         let namespace = parse_namespace("namespace", &request.namespace)?;
         caller.check_path(&namespace, "/")?;
         self.check_policy(caller, &request.policy)?;
@@ -114,14 +114,14 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: DeleteRolloutPolicy,
-    ) -> OperationResult<Written> {
+    ) -> ApiResult<Written> {
         let namespace = parse_namespace("namespace", &request.namespace)?;
         caller.check_path(&namespace, "/")?;
         if self
             .member
             .read(|state| state.record(Area::RolloutPolicies, &[&namespace]).is_none())
         {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 RolloutPolicyNotSet,
                 "the namespace `{namespace}` has no rollout policy",
                 namespace = namespace

@@ -13,6 +13,7 @@ use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::content_md5;
 
 use super::checks::{find_endpoints, overrides_of};
@@ -21,6 +22,7 @@ use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
 use super::stages::{enter_stage, plan_stages};
 use super::transition::describe_step;
+use crate::Operations;
 use crate::clients::is_config_of;
 use crate::governance::canary::{check_no_rollout, open_release};
 use crate::governance::configs::{named_attributes, plan_put};
@@ -28,7 +30,6 @@ use crate::governance::planned_change::{ChangeOptions, PlannedWrite};
 use crate::health_endpoint::health_probe;
 use crate::inventory::may_read_details;
 use crate::masking::sees_config_secrets;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 const MAX_ACTIVE_PER_ACCOUNT: usize = 100;
 const MAX_SERVICES: usize = 200;
@@ -52,10 +53,10 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
 }
 
 #[expect(clippy::disallowed_methods, reason = "counts only the caller's rollouts")]
-fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> OperationResult<()> {
+fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> ApiResult<()> {
     check_no_rollout(config)?;
     if open_release(config).is_some() {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             RolloutCanaryOpen,
             "`{data_id}` has a canary release; stop or promote it first",
             data_id = config.id.display_data_id()
@@ -68,7 +69,7 @@ fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> Ope
         other.is_some_and(|other| other.config.staged().is_some() && other.record.rollout.by == caller.name())
     };
     if released.len() >= MAX_ACTIVE_PER_ACCOUNT && released.iter().filter(is_own).count() >= MAX_ACTIVE_PER_ACCOUNT {
-        return Err(OperationError::conflict(message!(
+        return Err(ApiError::conflict(message!(
             TooManyRollouts,
             "you already have {count} rollouts in progress in this namespace; wait for one to end",
             count = MAX_ACTIVE_PER_ACCOUNT
@@ -163,7 +164,7 @@ fn new_record(
     write: &PlannedWrite,
     owner: Option<String>,
     listeners: &StageableListeners,
-) -> OperationResult<RolloutRecord> {
+) -> ApiResult<RolloutRecord> {
     let id = &write.id;
     let policy = request
         .policy
@@ -205,21 +206,13 @@ fn new_record(
 
 impl Operations {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
-    pub async fn start_rollout(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: StartRollout,
-    ) -> OperationResult<StartedRollout> {
+    pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
         self.retry_on_conflict(|| self.try_start_rollout(caller, request.clone()))
             .await
     }
 
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
-    async fn try_start_rollout(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: StartRollout,
-    ) -> OperationResult<StartedRollout> {
+    async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
         let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.check_policy(caller, &request.policy)?;
         let config = snapshot.config(&id)?;
@@ -290,13 +283,13 @@ impl Operations {
         caller: &Caller,
         request: PutConfig,
         listeners: &StageableListeners,
-    ) -> OperationResult<StartedRollout> {
+    ) -> ApiResult<StartedRollout> {
         if listeners.hosts.is_empty() && self.may_lack_listeners().await {
             let cause = message!(
                 RolloutListenersUnknown,
                 "no listener is known, but a member is not responding or its clients are reconnecting; try again, or publish directly"
             );
-            return Err(OperationError::new(ProblemCode::Unavailable, cause));
+            return Err(ApiError::new(ProblemCode::Unavailable, cause));
         }
         let mut change = self.put_config(caller, request).await?.change;
         if listeners.unstageable > 0 && !change.writes.is_empty() {
@@ -319,7 +312,7 @@ impl Operations {
         open: &mut OpenRollout,
         mut release: ConfigWrite,
         listeners: &StageableListeners,
-    ) -> OperationResult<Zxid> {
+    ) -> ApiResult<Zxid> {
         let mut audience = StageAudience {
             base: open.record.base,
             addresses: Some(BTreeSet::new()),

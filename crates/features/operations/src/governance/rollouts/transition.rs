@@ -7,12 +7,13 @@ use orana_catalog::{Audience, Author, CanaryRelease, Config, ConfigPlan, ConfigW
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
+use orana_transport::ApiResult;
 
 use super::listeners::{Participant, StageableListeners};
 use super::record::OpenRollout;
 use super::stages::enter_stage;
+use crate::Operations;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
-use crate::{OperationResult, Operations};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Transition {
@@ -148,7 +149,7 @@ impl Operations {
         transition: Transition,
         listeners: &StageableListeners,
         reason: Option<&str>,
-    ) -> OperationResult<Rollout> {
+    ) -> ApiResult<Rollout> {
         let change = plan_transition(&mut open, transition, listeners);
         let mut plan = ConfigPlan::default();
         change.add_to(

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use orana_api::message;
 use orana_core::ServiceKey;
+use orana_transport::{ApiError, ApiResult};
 
 use crate::governance::routed_service::{RuleSource, rule_subject};
 use crate::governance::rule_editor::{replace_items, set_field};
 use crate::governance::rule_value::RuleValue;
-use crate::{OperationError, OperationResult};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RuleKind {
@@ -103,7 +103,7 @@ impl<'a> DocumentEditor<'a> {
         }
     }
 
-    pub(super) fn edit(&mut self, subject: RuleSubject<'_>, edit: &ItemEdit<'_>) -> OperationResult<()> {
+    pub(super) fn edit(&mut self, subject: RuleSubject<'_>, edit: &ItemEdit<'_>) -> ApiResult<()> {
         let key = subject.document_key(edit.kind);
         let present = self
             .edited
@@ -118,7 +118,7 @@ impl<'a> DocumentEditor<'a> {
         let inner_key = subject.inner_key();
         let has_other_key = edit.kind == RuleKind::Override && !document.says("key", &inner_key);
         if !edit.added.is_empty() && (document.is_disabled() || has_other_key) {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 RuleIgnored,
                 "cannot change `{key}`, because it is disabled, or its `key` is not `{inner_key}`; edit its content \
                  instead",

@@ -5,8 +5,7 @@ use std::ops::RangeInclusive;
 
 use orana_api::changes::{ApplyRuleTemplate, CallTimeout, LoadBalancer, RuleTemplateKind as Kind};
 use orana_api::{TextList, message};
-
-use crate::{OperationError, OperationResult};
+use orana_transport::{ApiError, ApiResult};
 
 /// A rule template with its values. An optional value is `None` if the request removes the setting.
 pub(super) enum RuleTemplate<'a> {
@@ -23,7 +22,7 @@ pub(super) enum RuleTemplate<'a> {
 
 impl<'a> RuleTemplate<'a> {
     /// Fails with the name of a field that is missing, out of range, or not part of the template.
-    pub(super) fn parse(request: &'a ApplyRuleTemplate) -> OperationResult<RuleTemplate<'a>> {
+    pub(super) fn parse(request: &'a ApplyRuleTemplate) -> ApiResult<RuleTemplate<'a>> {
         reject_unused_fields(request)?;
         Ok(match request.template {
             Kind::Weight => RuleTemplate::Weight {
@@ -47,7 +46,7 @@ impl<'a> RuleTemplate<'a> {
                 deny: items(&request.deny),
             },
             Kind::Tag => RuleTemplate::Tag {
-                name: non_empty(&request.tag).ok_or_else(|| OperationError::missing("tag"))?,
+                name: non_empty(&request.tag).ok_or_else(|| ApiError::missing("tag"))?,
             },
             Kind::Route => RuleTemplate::Route {
                 when: request.when.as_deref().unwrap_or_default(),
@@ -59,7 +58,7 @@ impl<'a> RuleTemplate<'a> {
 
 /// Ignoring a field would change more than the operator asked for: a timeout with an `address` would apply to every
 /// instance.
-fn reject_unused_fields(request: &ApplyRuleTemplate) -> OperationResult<()> {
+fn reject_unused_fields(request: &ApplyRuleTemplate) -> ApiResult<()> {
     let kind = request.template;
     let has_items = |list: &Option<TextList>| !items(list).is_empty();
     let has_text = |text: &Option<String>| non_empty(text).is_some();
@@ -88,18 +87,18 @@ fn reject_unused_fields(request: &ApplyRuleTemplate) -> OperationResult<()> {
                 template = kind,
                 field = field
             );
-            return Err(OperationError::invalid(field, reason));
+            return Err(ApiError::invalid(field, reason));
         }
     }
     Ok(())
 }
 
 /// Requires the value, unless the request removes the setting.
-fn value_to_set<T>(request: &ApplyRuleTemplate, field: &str, value: Option<T>) -> OperationResult<Option<T>> {
+fn value_to_set<T>(request: &ApplyRuleTemplate, field: &str, value: Option<T>) -> ApiResult<Option<T>> {
     if request.remove {
         return Ok(None);
     }
-    value.map(Some).ok_or_else(|| OperationError::missing(field))
+    value.map(Some).ok_or_else(|| ApiError::missing(field))
 }
 
 fn number_to_set(
@@ -107,9 +106,9 @@ fn number_to_set(
     field: &str,
     number: Option<u32>,
     range: RangeInclusive<u32>,
-) -> OperationResult<Option<u32>> {
+) -> ApiResult<Option<u32>> {
     match value_to_set(request, field, number)? {
-        Some(number) if !range.contains(&number) => Err(OperationError::invalid(
+        Some(number) if !range.contains(&number) => Err(ApiError::invalid(
             field,
             message!(
                 RuleTemplateRange,

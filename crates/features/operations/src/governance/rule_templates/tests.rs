@@ -7,7 +7,7 @@ use super::*;
 const OVERRIDES: &str = "a.B::.configurators";
 const CONDITIONS: &str = "a.B::.condition-router";
 
-fn plan(fields: &str, stored: &BTreeMap<String, String>) -> OperationResult<RuleTemplatePlan> {
+fn plan(fields: &str, stored: &BTreeMap<String, String>) -> ApiResult<RuleTemplatePlan> {
     let request = serde_json::from_str(&format!("{{{fields}}}")).unwrap();
     let rules = |key: &str| stored.get(key).map(|text| text.as_str().into());
     plan_rule_template(&request, &[RoutedService::example(2, 1)], &rules)

@@ -8,13 +8,13 @@ use orana_access::Caller;
 use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
 use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
+use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
+use crate::Operations;
 use crate::governance::versions::{text_of, unified_diff};
-use crate::inventory::parse_namespace;
 use crate::limits::wait_for_turn;
 use crate::masking::{mask_content, sees_config_secrets};
-use crate::{OperationResult, Operations};
 
 /// After this time, the rows have no differences.
 const DIFF_TIME: Duration = Duration::from_secs(1);
@@ -30,7 +30,7 @@ fn state_of(first: Option<&ContentBytes>, second: Option<&ContentBytes>) -> Opti
 }
 
 /// Leaves out a name unless the caller may read it in both namespaces. Blocks.
-fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) -> OperationResult<Vec<ComparedConfig>> {
+fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) -> ApiResult<Vec<ComparedConfig>> {
     let namespace = parse_namespace("namespace", &request.namespace)?;
     let other = parse_namespace("with", &request.with)?;
     let ids = match &request.config {
@@ -88,7 +88,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         request: CompareNamespaces,
-    ) -> OperationResult<NamespaceComparison> {
+    ) -> ApiResult<NamespaceComparison> {
         for namespace in [&request.namespace, &request.with] {
             if !caller.may_use_namespace(namespace) {
                 return Err(caller.reject_foreign(namespace).into());

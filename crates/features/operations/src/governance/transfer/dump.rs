@@ -19,12 +19,12 @@ use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{AttributePatch, ConfigId, MAX_CONFIG_BYTES};
 use orana_core::NamespaceId;
+use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::archive::{ArchivedConfig, ArchivedDataKey, MAX_CONFIGS};
 
 use self::tables::{ConfigRow, NacosTables, RowKey};
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
 use crate::inventory::check_label;
-use crate::{OperationError, OperationResult, shorten};
 
 const MAX_NAMESPACES: usize = 1_000;
 
@@ -53,15 +53,15 @@ impl DumpError {
     }
 }
 
-impl From<DumpError> for OperationError {
-    fn from(error: DumpError) -> OperationError {
+impl From<DumpError> for ApiError {
+    fn from(error: DumpError) -> ApiError {
         let reason = message!(
             DumpMalformed,
             "line {line} of the SQL dump: {reason}",
             line = error.line,
             reason = error.reason
         );
-        OperationError::invalid("archive", reason)
+        ApiError::invalid("archive", reason)
     }
 }
 
@@ -78,7 +78,7 @@ fn is_utf16(file: &[u8]) -> bool {
 }
 
 /// The configs and namespaces of a dump. With a `target`, nothing outside that namespace is written. Blocks.
-pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationResult<TransferInput> {
+pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> ApiResult<TransferInput> {
     if dump.len() > MAX_IMPORT_FILE_BYTES {
         return Err(too_large());
     }
@@ -122,18 +122,18 @@ pub(super) fn to_input(dump: &[u8], target: Option<&NamespaceId>) -> OperationRe
             DumpEmpty,
             "the SQL dump has no configs to import; it needs rows of the table `config_info` from MySQL or PostgreSQL"
         );
-        return Err(OperationError::invalid("archive", reason));
+        return Err(ApiError::invalid("archive", reason));
     }
     Ok(input)
 }
 
-fn too_large() -> OperationError {
+fn too_large() -> ApiError {
     let cause = message!(
         DumpTooLarge,
         "a SQL dump is limited to 16 MiB, 1,000 namespaces, 5,000 configs and 10 MiB of content; dump only the \
          tables `config_info`, `tenant_info` and `config_tags_relation`, or split the dump"
     );
-    OperationError::new(ProblemCode::PayloadTooLarge, cause)
+    ApiError::new(ProblemCode::PayloadTooLarge, cause)
 }
 
 fn namespace_of(key: &RowKey) -> &str {
@@ -150,7 +150,7 @@ fn skipped(key: &RowKey, reason: SkipReason) -> SkippedFile {
 }
 
 /// Keeps the configs that go to `target`: its own, or all of them if the dump has configs in only one namespace.
-fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<()> {
+fn select_namespace(tables: &mut NacosTables, target: &str) -> ApiResult<()> {
     let namespaces: BTreeSet<&str> = tables.configs.keys().map(namespace_of).collect();
     if namespaces.contains(target) {
         tables.configs.retain(|key, _| namespace_of(key) == target);
@@ -161,7 +161,7 @@ fn select_namespace(tables: &mut NacosTables, target: &str) -> OperationResult<(
             namespace = shorten(&target),
             namespaces = shorten(&Vec::from_iter(namespaces).join(", "))
         );
-        return Err(OperationError::invalid("namespace", reason));
+        return Err(ApiError::invalid("namespace", reason));
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use orana_api::message;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, SkipReason, SkippedFile, TransferFile};
 use orana_catalog::ConfigId;
 use orana_core::NamespaceId;
+use orana_transport::{ApiError, ApiResult, parse_namespace, shorten};
 use orana_wire::nacos::archive::{
     self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect,
 };
@@ -13,48 +14,41 @@ use orana_wire::nacos::archive::{
 use super::plan::{IncomingConfig, IncomingContent, TransferInput, UNSET_FORMAT};
 use super::selection::{Selection, skipped};
 use super::{dump, too_large};
-use crate::inventory::parse_namespace;
-use crate::{OperationError, OperationResult, shorten};
 
 /// The metadata of the new and of the old form.
 const METADATA_NAMES: [&str; 2] = [".metadata.yml", ".meta.yml"];
 /// What macOS adds to the ZIP file of a folder.
 const MACOS_FOLDER: &str = "__MACOSX/";
 
-impl From<ArchiveError> for OperationError {
-    fn from(error: ArchiveError) -> OperationError {
-        let reason = match error {
-            ArchiveError::TooLarge => return too_large(),
-            ArchiveError::Unreadable(reason) => message!(
-                ArchiveUnreadable,
-                "this is neither a readable ZIP file nor a SQL dump with the table `config_info`: {reason}",
-                reason = reason
-            ),
-            ArchiveError::Metadata(reason) => message!(
-                ArchiveMetadata,
-                "the file `.metadata.yml` is invalid: {reason}",
-                reason = reason
-            ),
-        };
-        OperationError::invalid("archive", reason)
-    }
+fn invalid_archive(error: ArchiveError) -> ApiError {
+    let reason = match error {
+        ArchiveError::TooLarge => return too_large(),
+        ArchiveError::Unreadable(reason) => message!(
+            ArchiveUnreadable,
+            "this is neither a readable ZIP file nor a SQL dump with the table `config_info`: {reason}",
+            reason = reason
+        ),
+        ArchiveError::Metadata(reason) => message!(
+            ArchiveMetadata,
+            "the file `.metadata.yml` is invalid: {reason}",
+            reason = reason
+        ),
+    };
+    ApiError::invalid("archive", reason)
 }
 
 /// What an import request brings. Blocks.
-pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<TransferInput> {
+pub(super) fn request_to_input(request: ImportConfigs) -> ApiResult<TransferInput> {
     let ImportConfigs { namespace, files, .. } = request;
     let namespace = parse_namespace("namespace", &namespace)?;
     if request.all_namespaces && !namespace.is_public() {
-        return Err(OperationError::field(
-            "namespace",
-            "must be `public` with `all_namespaces`",
-        ));
+        return Err(ApiError::field("namespace", "must be `public` with `all_namespaces`"));
     }
     match request.archive {
-        Some(_) if !files.is_empty() => Err(OperationError::field("archive", "send either `archive` or `files`")),
+        Some(_) if !files.is_empty() => Err(ApiError::field("archive", "send either `archive` or `files`")),
         Some(encoded) => {
             let bytes = BASE64_STANDARD.decode(encoded);
-            let bytes = bytes.map_err(|_| OperationError::field("archive", "expected Base64 without line breaks"))?;
+            let bytes = bytes.map_err(|_| ApiError::field("archive", "expected Base64 without line breaks"))?;
             file_to_input(&bytes, (!request.all_namespaces).then_some(&namespace))
         }
         None if files.len() > archive::MAX_ENTRIES => Err(too_large()),
@@ -69,11 +63,14 @@ pub(super) fn request_to_input(request: ImportConfigs) -> OperationResult<Transf
 }
 
 /// Reads a ZIP file or a SQL dump. Without a `target`, a dump keeps its namespaces, and a ZIP file goes to `public`.
-pub(super) fn file_to_input(file: &[u8], target: Option<&NamespaceId>) -> OperationResult<TransferInput> {
+pub(super) fn file_to_input(file: &[u8], target: Option<&NamespaceId>) -> ApiResult<TransferInput> {
     if dump::is_dump(file) {
         return dump::to_input(file, target);
     }
-    to_input(target.unwrap_or(&NamespaceId::public()), archive::unzip(file)?)
+    to_input(
+        target.unwrap_or(&NamespaceId::public()),
+        archive::unzip(file).map_err(invalid_archive)?,
+    )
 }
 
 /// The folder with its `/`, if it holds the metadata and all other files. Without metadata, it could be a group.
@@ -103,8 +100,8 @@ fn is_named_like_metadata(config: &ArchivedConfig) -> bool {
 }
 
 /// The configurations that these files bring to a namespace.
-pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> OperationResult<TransferInput> {
-    let content = archive::to_configs(without_wrapping(files))?;
+pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> ApiResult<TransferInput> {
+    let content = archive::to_configs(without_wrapping(files)).map_err(invalid_archive)?;
     let mut input = TransferInput::default();
     let mut defects = content.defects;
     for config in content.configs {
@@ -121,7 +118,7 @@ pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> Oper
             ArchiveEmpty,
             "no configuration was found; each must be a text file `GROUP/DATA_ID`, with no parent folder above the groups"
         );
-        return Err(OperationError::invalid("archive", reason));
+        return Err(ApiError::invalid("archive", reason));
     }
     for (path, defect) in defects {
         input.skipped.push(SkippedFile {
@@ -137,7 +134,7 @@ pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> Oper
     Ok(input)
 }
 
-pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> OperationResult<ExportedConfigs> {
+pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> ApiResult<ExportedConfigs> {
     let mut exported = ExportedConfigs {
         revision,
         skipped: selection.skipped,
@@ -170,7 +167,7 @@ pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i6
     }
     let files = archive::to_files(configs, ArchiveForm::New);
     if request.zip {
-        exported.archive = Some(BASE64_STANDARD.encode(archive::zip(&files)?));
+        exported.archive = Some(BASE64_STANDARD.encode(archive::zip(&files).map_err(invalid_archive)?));
         return Ok(exported);
     }
     for file in files {

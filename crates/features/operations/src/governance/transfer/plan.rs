@@ -12,6 +12,7 @@ use orana_catalog::{
 };
 use orana_core::NamespaceId;
 use orana_state::Zxid;
+use orana_transport::{ApiError, ApiResult};
 use orana_wire::nacos::archive::ArchivedConfig;
 
 use super::selection::skipped;
@@ -21,7 +22,6 @@ use crate::governance::planned_change::PlannedWrite;
 use crate::governance::validation;
 use crate::governance::versions::{content_size, text_of, unified_diff};
 use crate::masking::{mask_content, sees_config_secrets};
-use crate::{OperationError, OperationResult};
 
 /// A transfer whose differences take longer is rejected as too large.
 const DIFF_TIME: Duration = Duration::from_secs(10);
@@ -145,7 +145,7 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
     }
 }
 
-fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<i64>) -> OperationResult<()> {
+fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<i64>) -> ApiResult<()> {
     let changed = match incoming.content {
         IncomingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
         IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed.0,
@@ -158,7 +158,7 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
         "`{data_id}` was changed after the plan was made; load the plan again",
         data_id = incoming.id.display_data_id()
     );
-    Err(OperationError::new(ProblemCode::PreconditionFailed, cause))
+    Err(ApiError::new(ProblemCode::PreconditionFailed, cause))
 }
 
 /// Those of `wanted` that do not exist yet. Creating a namespace takes permission on all namespaces.
@@ -167,7 +167,7 @@ fn new_namespaces(
     snapshot: &Snapshot,
     caller: &Caller,
     mut wanted: BTreeMap<NamespaceId, NamespaceLabel>,
-) -> OperationResult<BTreeMap<NamespaceId, NamespaceLabel>> {
+) -> ApiResult<BTreeMap<NamespaceId, NamespaceLabel>> {
     // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
     wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(snapshot.state(), id));
     if !wanted.is_empty() {
@@ -182,7 +182,7 @@ pub(super) fn plan_transfer(
     caller: &Caller,
     mut input: TransferInput,
     terms: TransferPolicy,
-) -> OperationResult<PlannedTransfer> {
+) -> ApiResult<PlannedTransfer> {
     let deadline = Instant::now() + DIFF_TIME;
     let mut seen = BTreeSet::new();
     let mut planned = Vec::new();
@@ -193,7 +193,7 @@ pub(super) fn plan_transfer(
         let id = incoming.id.clone();
         snapshot.check_config(caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 TransferDuplicate,
                 "several configurations would get the name `{data_id}` in the group `{group}`",
                 data_id = id.display_data_id(),

@@ -6,14 +6,14 @@ use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, lates
 use orana_core::audit::AuditEvent;
 use orana_state::State;
 use orana_state::audit::AuditNote;
+use orana_transport::{ApiResult, parse_namespace};
 use orana_wire::nacos::archive::ArchiveFile;
 
 use super::files::{file_to_input, to_input};
 use super::plan::TransferInput;
+use crate::Operations;
 use crate::governance::planned_change::{PlannedChange, PlannedWrite};
 use crate::governance::validation::check_encoding;
-use crate::inventory::parse_namespace;
-use crate::{OperationResult, Operations};
 
 /// Parsed configs that are written as one change. Parsing is a separate step, so that the server can reject a malformed
 /// file before it writes anything.
@@ -24,7 +24,7 @@ impl ConfigPreload {
     ///
     /// # Errors
     /// If the namespace ID or the metadata is invalid, or there are no configs or too many.
-    pub fn from_directory(namespace: &str, files: Vec<ArchiveFile>) -> OperationResult<ConfigPreload> {
+    pub fn from_directory(namespace: &str, files: Vec<ArchiveFile>) -> ApiResult<ConfigPreload> {
         let id = parse_namespace("namespace", namespace)?;
         let mut input = to_input(&id, files)?;
         let label = NamespaceLabel {
@@ -39,7 +39,7 @@ impl ConfigPreload {
     ///
     /// # Errors
     /// If the file is malformed, has no configs, or exceeds the limits of one import.
-    pub fn from_file(file: &[u8]) -> OperationResult<ConfigPreload> {
+    pub fn from_file(file: &[u8]) -> ApiResult<ConfigPreload> {
         file_to_input(file, None).map(ConfigPreload)
     }
 
@@ -50,7 +50,7 @@ impl ConfigPreload {
 }
 
 /// Creates the configurations that the server has never had. One with a history was deleted on purpose.
-fn plan_preload(state: &State, event: AuditEvent, input: &TransferInput) -> OperationResult<ConfigPlan> {
+fn plan_preload(state: &State, event: AuditEvent, input: &TransferInput) -> ApiResult<ConfigPlan> {
     let mut writes = Vec::new();
     for incoming in &input.configs {
         let present = Config::read(state, &incoming.id)?;
@@ -83,7 +83,7 @@ impl Operations {
     /// # Errors
     /// If this member cannot write, or another member has just done the same.
     #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
-    pub async fn preload_configs(&self, preload: &ConfigPreload) -> OperationResult<()> {
+    pub async fn preload_configs(&self, preload: &ConfigPreload) -> ApiResult<()> {
         let input = &preload.0;
         let namespace = input
             .configs

@@ -6,10 +6,10 @@ use orana_api::transfers::{SkipReason, SkippedFile};
 use orana_catalog::{Access, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version};
 use orana_core::NamespaceId;
 use orana_state::Zxid;
+use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
 use super::too_large;
-use crate::{OperationError, OperationResult, shorten};
 
 /// The versions for all clients. Canary releases are never transferred.
 #[derive(Default)]
@@ -26,10 +26,10 @@ pub(super) struct SelectedConfig {
 }
 
 /// The configuration `GROUP/DATA_ID`.
-pub(super) fn parse_name(namespace: &NamespaceId, name: &str) -> OperationResult<ConfigId> {
+pub(super) fn parse_name(namespace: &NamespaceId, name: &str) -> ApiResult<ConfigId> {
     let (group, data_id) = name
         .split_once('/')
-        .ok_or_else(|| OperationError::field("configs", "expected `GROUP/DATA_ID`"))?;
+        .ok_or_else(|| ApiError::field("configs", "expected `GROUP/DATA_ID`"))?;
     Ok(ConfigId::new(namespace, group, data_id)?)
 }
 
@@ -55,16 +55,16 @@ impl Selection {
         namespace: &NamespaceId,
         group: Option<&str>,
         names: &[String],
-    ) -> OperationResult<Selection> {
+    ) -> ApiResult<Selection> {
         if !caller.may_use_namespace(namespace) {
             return Err(caller.reject_foreign(namespace).into());
         }
         let mut ids = match names {
             [] => visible_ids(snapshot, namespace, group),
-            _ if group.is_some() => return Err(OperationError::field("group", "specify either `group` or `configs`")),
+            _ if group.is_some() => return Err(ApiError::field("group", "specify either `group` or `configs`")),
             _ => {
                 let named = names.iter().map(|name| parse_name(namespace, name));
-                named.collect::<OperationResult<_>>()?
+                named.collect::<ApiResult<_>>()?
             }
         };
         ids.sort();
@@ -82,7 +82,7 @@ impl Selection {
             snapshot.check_config(caller, &id, Access::Read)?;
             let config = snapshot.config(&id)?;
             let Some(stored) = config.current else {
-                return Err(OperationError::not_found(message!(
+                return Err(ApiError::not_found(message!(
                     TransferMissing,
                     "there is no configuration `{data_id}` in the group `{group}`",
                     data_id = id.display_data_id(),
@@ -100,7 +100,7 @@ impl Selection {
             });
         }
         if selection.configs.is_empty() && selection.skipped.is_empty() {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 TransferNothingSelected,
                 "`{scope}` has no configurations",
                 scope = shorten(&group.unwrap_or(namespace.as_str()))

@@ -15,12 +15,13 @@ use orana_core::{NamespaceId, Timestamp};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
+use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
+use crate::Operations;
 use crate::drains::proven_providers;
 use crate::inventory::ServiceRef;
 use crate::operations::record_change;
-use crate::{OperationError, OperationResult, Operations, shorten};
 
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
 const MAX_DURATION: Duration = Duration::from_hours(90 * 24);
@@ -113,13 +114,10 @@ impl MuteRecord {
 
 impl Operations {
     /// Mutes an open problem. For services that crashed together, it mutes the problem of each one.
-    pub async fn mute_problem(self: &Arc<Self>, caller: &Caller, request: MuteProblem) -> OperationResult<Written> {
+    pub async fn mute_problem(self: &Arc<Self>, caller: &Caller, request: MuteProblem) -> ApiResult<Written> {
         let duration = request.duration.map_or(DEFAULT_DURATION, |span| span.0);
         if duration.is_zero() || duration > MAX_DURATION {
-            return Err(OperationError::field(
-                "duration",
-                "expected a duration of up to 90 days",
-            ));
+            return Err(ApiError::field("duration", "expected a duration of up to 90 days"));
         }
         let (problem, parts) = self.find_problem(caller, &request.id).await?;
         let reason = request.reason.as_deref();
@@ -130,11 +128,11 @@ impl Operations {
     }
 
     /// Ends the mute of an open problem.
-    pub async fn unmute_problem(self: &Arc<Self>, caller: &Caller, request: UnmuteProblem) -> OperationResult<Written> {
+    pub async fn unmute_problem(self: &Arc<Self>, caller: &Caller, request: UnmuteProblem) -> ApiResult<Written> {
         let (problem, _) = self.find_problem(caller, &request.id).await?;
         if problem.mute.is_none() {
             let cause = message!(ProblemNotMuted, "the problem `{id}` is not muted", id = problem.id);
-            return Err(OperationError::conflict(cause));
+            return Err(ApiError::conflict(cause));
         }
         let note = AuditNote::new(AuditEvent::ProblemUnmuted(audited(&problem)), None);
         self.write_records(caller, note, vec![MuteRecord::delete(&[&problem.id])])
@@ -142,7 +140,7 @@ impl Operations {
     }
 
     /// Retires a service that is down.
-    pub async fn retire_service(self: &Arc<Self>, caller: &Caller, request: RetireService) -> OperationResult<Written> {
+    pub async fn retire_service(self: &Arc<Self>, caller: &Caller, request: RetireService) -> ApiResult<Written> {
         let parts = ServiceIdParts::of(&request.id);
         let namespace = parts
             .namespace
@@ -157,7 +155,7 @@ impl Operations {
                 && own.group.unwrap_or(DEFAULT_GROUP) == parts.group.unwrap_or(DEFAULT_GROUP)
         });
         let Some(problem) = down.first() else {
-            return Err(OperationError::conflict(message!(
+            return Err(ApiError::conflict(message!(
                 ServiceNotDown,
                 "`{id}` is not reported as having no instances, so there is nothing to retire",
                 id = shorten(&request.id)
@@ -174,15 +172,11 @@ impl Operations {
     }
 
     /// The problem with this ID, and the separate problems that it stands for. The caller may mute all of them.
-    async fn find_problem(
-        self: &Arc<Self>,
-        caller: &Caller,
-        id: &str,
-    ) -> OperationResult<(OpenProblem, Vec<OpenProblem>)> {
+    async fn find_problem(self: &Arc<Self>, caller: &Caller, id: &str) -> ApiResult<(OpenProblem, Vec<OpenProblem>)> {
         let report = self.problem_report(caller, None).await?;
         let mut all = report.open.iter().chain(&report.separate).chain(&report.muted);
         let Some(problem) = all.find(|problem| problem.id == id) else {
-            return Err(OperationError::not_found(message!(
+            return Err(ApiError::not_found(message!(
                 UnknownProblem,
                 "there is no problem `{id}`; it may have ended",
                 id = shorten(&id)
@@ -204,14 +198,14 @@ impl Operations {
         caller: &Caller,
         note: AuditNote,
         writes: Vec<RecordWrite>,
-    ) -> OperationResult<Written> {
+    ) -> ApiResult<Written> {
         let revision = self.commit(caller, note, record_change(writes)).await??.0;
         Ok(Written { revision })
     }
 
     /// At the leader: deletes the mutes that have ended.
     #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
-    pub(crate) async fn remove_ended_mutes(self: &Arc<Self>, now: Timestamp) -> OperationResult<()> {
+    pub(crate) async fn remove_ended_mutes(self: &Arc<Self>, now: Timestamp) -> ApiResult<()> {
         if self
             .member
             .read(|state| state.records(Area::Mutes, &[]).next().is_none())

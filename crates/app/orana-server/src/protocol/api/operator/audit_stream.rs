@@ -13,9 +13,9 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use orana_access::{Caller, StreamPermit};
 use orana_operations::Operations;
+use orana_transport::ApiError;
 use serde::Deserialize;
 
-use crate::http::ApiError;
 use crate::protocol::api::InstanceApi;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);

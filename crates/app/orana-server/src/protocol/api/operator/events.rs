@@ -13,10 +13,10 @@ use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
-use orana_operations::{ChangeFilter, OperationResult, Operations};
+use orana_operations::{ChangeFilter, Operations};
+use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 
-use crate::http::ApiError;
 use crate::protocol::api::InstanceApi;
 
 const MAX_TOPICS: usize = 16;
@@ -113,12 +113,7 @@ impl TopicResponse {
 
 impl WatchedTopic {
     /// The answer at `revision`.
-    async fn read(
-        &mut self,
-        operations: &Arc<Operations>,
-        caller: &Caller,
-        revision: i64,
-    ) -> OperationResult<TopicResponse> {
+    async fn read(&mut self, operations: &Arc<Operations>, caller: &Caller, revision: i64) -> ApiResult<TopicResponse> {
         operations.prepare_request(false).await?;
         Ok(match self.topic.clone() {
             Topic::Revision => TopicResponse::Revision { revision },

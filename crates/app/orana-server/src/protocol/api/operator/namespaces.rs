@@ -5,9 +5,8 @@ use std::sync::Arc;
 use orana_access::Role::{Operator, Viewer};
 use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_operations::Operations;
-
-use crate::protocol::api::routing::RouteAccess::{RoleButNoGuest, RoleEverywhere};
-use crate::protocol::api::routing::{Routes, route};
+use orana_transport::routing::RouteAccess::{RoleButNoGuest, RoleEverywhere};
+use orana_transport::routing::{Routes, route};
 
 pub(super) fn add_routes(router: Routes, on: &Arc<Operations>) -> Routes {
     let create = route(RoleEverywhere(Operator), Operations::create_namespace).creates();

@@ -11,8 +11,7 @@ use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_api::overview::OpenProblemKind;
 use orana_operations::{Operations, ServiceGauges, ServiceMetrics};
-
-use crate::http::ApiError;
+use orana_transport::ApiError;
 
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -17,6 +17,7 @@ use orana_member::{
     ClientShare, ConnectionLoss, LeaseHolder, LostLease, MemberHandle, PendingWakeups, TrackedConnection,
 };
 use orana_state::{ClientFingerprint, LeaseId};
+use orana_transport::scheduler::{PushKey, Scheduler};
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::{ConnectionSetup, FuzzyPattern};
 use xxhash_rust::xxh3::Xxh3DefaultBuilder;
@@ -27,7 +28,6 @@ use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
 use crate::protocol::nacos::config::audit_skipped_key;
-use crate::scheduler::{PushKey, Scheduler};
 
 /// Time without a message after which the client is asked for a sign of life.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(20);

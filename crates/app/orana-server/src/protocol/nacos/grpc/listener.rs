@@ -8,12 +8,12 @@ use std::time::Duration;
 use orana_member::supervisor::Supervisor;
 use orana_rpc::ExportGuard;
 use orana_rpc::dubbo::{ConnectionServer, RpcServer, ServerOptions};
+use orana_transport::admission::{ClientListener, RpcSupervisor};
 use orana_wire::nacos::MAX_MESSAGE_BYTES;
 use tokio::sync::watch;
 
 use super::NacosGrpcAdapter;
 use super::rpc_service::{RequestService, StreamService, service_url};
-use crate::admission::{ClientListener, RpcSupervisor};
 
 /// Space for the headers of a message beside its body.
 const HEADER_BYTES: usize = 64 << 10;

@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_member::panic_policy::Mutex;
+use orana_transport::scheduler::PushSlot;
+use orana_transport::traffic::TrafficCounters;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::server_response::NoFields;
 use serde::Serialize;
@@ -20,8 +22,6 @@ use serde::Serialize;
 use super::fuzzy_watch::FuzzyWatch;
 use super::response::{AcceptedEncoding, PushMessage};
 use super::service_topic::ServiceTopic;
-use crate::scheduler::PushSlot;
-use crate::traffic::TrafficCounters;
 
 /// The server's part of Nacos' `AbilityKey`. With `false`, the Java client refuses a call at once. With a missing key, it
 /// sends the request, and takes the `ErrorResponse` for a broken connection.

@@ -7,6 +7,9 @@ use orana_access::{AccessDenied, Caller, ClientOrigin, ProtocolKind, Role};
 use orana_catalog::ConfigClient;
 use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::panic_policy::isolate_future;
+use orana_transport::admission::{RequestPermit, is_loopback};
+use orana_transport::http::NacosCredentials;
+use orana_transport::scheduler::{MIN_REJECTION_TIME, Overloaded, RequestPriority, RunningWrite, Scheduler};
 use orana_wire::nacos::naming::RegisterOp;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
@@ -16,9 +19,6 @@ use tokio::time::{Instant, sleep_until};
 use super::client_connection::ClientConnection;
 use super::response::Response;
 use super::{NacosGrpcAdapter, config_request, fuzzy_watch, naming_request};
-use crate::admission::{RequestPermit, is_loopback};
-use crate::http::NacosCredentials;
-use crate::scheduler::{MIN_REJECTION_TIME, Overloaded, RequestPriority, RunningWrite, Scheduler};
 
 /// Codes in responses of the type `ErrorResponse`. Clients connect again after the first two.
 const SERVER_NOT_READY: i64 = 300;

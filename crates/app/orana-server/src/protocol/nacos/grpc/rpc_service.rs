@@ -4,17 +4,17 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use orana_access::ProtocolKind;
-use orana_core::MessageStream;
-use orana_core::{BoxFuture, EncodedArguments, GrpcStatus, MethodKind, RpcError, RpcReply, ServiceUrl, ValueEncoding};
+use orana_core::{
+    BoxFuture, EncodedArguments, GrpcStatus, MessageStream, MethodKind, RpcError, RpcReply, ServiceUrl, ValueEncoding,
+};
 use orana_rpc::messages::request_stream;
 use orana_rpc::{Context, MethodDefinition, Service, ServiceDefinition};
+use orana_transport::admission::RequestPermit;
 use orana_wire::nacos::Payload;
 
-use super::NacosGrpcAdapter;
 use super::client_stream::ClientStream;
-use super::request;
 use super::response::AcceptedEncoding;
-use crate::admission::RequestPermit;
+use super::{NacosGrpcAdapter, request};
 
 /// The name of the only message type.
 const MESSAGE: &str = "Payload";

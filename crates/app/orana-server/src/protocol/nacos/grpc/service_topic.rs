@@ -14,6 +14,7 @@ use std::time::Instant;
 use orana_catalog::DeliveryReceipt;
 use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, wall_time};
+use orana_transport::scheduler::{PushKey, PushSlot, Scheduler};
 use tokio::sync::Notify;
 use xxhash_rust::xxh3::Xxh3DefaultBuilder;
 
@@ -22,7 +23,6 @@ use super::cursor::{Cursor, ListVersion};
 use super::push_queue::Push;
 use super::response::{AcceptedEncoding, ListMessage, PushMessage};
 use super::service_topics::TopicId;
-use crate::scheduler::{PushKey, PushSlot, Scheduler};
 
 /// A service that clients subscribe to.
 pub(super) struct ServiceTopic {

@@ -10,13 +10,13 @@ use orana_catalog::{Catalog, CatalogError, ServiceId};
 use orana_member::Reservation;
 use orana_member::panic_policy::Mutex;
 use orana_state::ServiceDirectory;
+use orana_transport::scheduler::Scheduler;
 use tokio::task::AbortHandle;
 
 use super::client_connection::ClientConnection;
 use super::service_topic::ServiceTopic;
 use super::topic_publisher::TopicPublisher;
 use crate::protocol::nacos::naming::{InstanceFilter, NamingError, NamingService};
-use crate::scheduler::Scheduler;
 
 /// A service and the clusters that a client wants.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -14,6 +14,7 @@ use futures_util::{FutureExt, StreamExt, stream};
 use orana_access::AccessPolicy;
 use orana_catalog::SubscriberSource;
 use orana_core::MessageStream;
+use orana_transport::scheduler::Scheduler;
 use orana_wire::nacos::config::{ConfigBatchListenRequest, ConfigListenContext, ConfigPublishRequest, NacosConfigKey};
 use orana_wire::nacos::naming::{
     InstanceRequest, NacosServiceKey, RegisterOp, ServiceInfo, ServiceQueryRequest, SubscribeServiceRequest,
@@ -31,7 +32,6 @@ use super::response::{AcceptedEncoding, unframe};
 use super::{NacosGrpcAdapter, request};
 use crate::protocol::nacos::naming::{NamingService, service_id};
 use crate::protocol::nacos::tests::start_catalog;
-use crate::scheduler::Scheduler;
 
 async fn adapter(dir: &Path) -> Arc<NacosGrpcAdapter> {
     adapter_with(dir, AccessPolicy::open_on_loopback()).await

@@ -3,11 +3,11 @@
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_state::Address;
+use orana_transport::member_addresses::{self, AdvertisedPort, http_address};
 use serde_json::{Value, json};
 
 use super::operator::NACOS_VERSION;
 use super::response::{HandlerResult, NamingRequest, Reply, plain};
-use crate::member_addresses::{self, AdvertisedPort, http_address};
 use crate::protocol::nacos::naming::NamingError;
 
 /// The values of Nacos' `NodeState`. Our members are only ever `UP` or `DOWN`.

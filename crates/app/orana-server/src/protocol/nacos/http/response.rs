@@ -8,10 +8,10 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::{AccessDenied, Caller, Role};
 use orana_catalog::{Catalog, ServiceId};
+use orana_transport::shorten;
 use serde_json::{Value, json};
 
 use super::parameters::RequestParameters;
-use crate::http::shorten;
 use crate::protocol::nacos::naming::{NamedInstance, NamingError, NamingService, service_id};
 use crate::protocol::nacos::{NacosAdapter, unsupported};
 

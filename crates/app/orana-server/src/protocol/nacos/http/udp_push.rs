@@ -15,14 +15,14 @@ use futures_util::stream::FuturesUnordered;
 use orana_access::Caller;
 use orana_catalog::ServiceId;
 use orana_member::{MemberHandle, PushCost, PushPacer, Reservation, TopicPace, wall_time};
+use orana_transport::gzip;
+use orana_transport::traffic::TrafficCounters;
 use serde::Serialize;
 use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::protocol::gzip;
 use crate::protocol::nacos::naming::{InstanceFilter, NameStyle, NamingService, NamingSubscription};
-use crate::traffic::TrafficCounters;
 
 /// A subscription ends this time after the last question. Clients ask every 10 s.
 const SUBSCRIPTION_TIME: Duration = Duration::from_secs(25);

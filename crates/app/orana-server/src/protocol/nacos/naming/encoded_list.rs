@@ -9,9 +9,8 @@ use bytes::Bytes;
 use memchr::memmem;
 use orana_catalog::{Catalog, Listing};
 use orana_core::Timestamp;
+use orana_transport::gzip;
 use xxhash_rust::xxh3::xxh3_64;
-
-use crate::protocol::gzip;
 
 const TIME_FIELD: &[u8] = br#""lastRefTime":"#;
 

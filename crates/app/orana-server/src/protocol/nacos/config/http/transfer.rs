@@ -13,12 +13,12 @@ use orana_api::{MessageCode, ProblemCode};
 use orana_catalog::{ConfigId, StoredVersion};
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
+use orana_transport::{ApiError, shorten};
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{ApiVersion, requested_search};
-use crate::http::{ApiError, shorten};
 use crate::protocol::nacos::config::http_request::ConfigRequest;
 use crate::protocol::nacos::config::publication::{config_id, namespace};
 use crate::protocol::nacos::config::search::{self, ConfigSearch};
