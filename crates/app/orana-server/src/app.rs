@@ -45,7 +45,7 @@ use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
 use crate::config::{ServerConfig, TlsMode, memory};
-use crate::protocol::{dubbo, nacos, zookeeper};
+use crate::protocol::{dubbo, nacos};
 
 pub use self::development::has_accounts;
 pub use self::ready_report::ReadyReport;
@@ -273,7 +273,7 @@ fn accept_clients(
         });
         tasks.spawn_graceful(
             "zookeeper-listener",
-            zookeeper::serve(listener, protocol, tasks.stopping(), SHUTDOWN_TIMEOUT),
+            orana_protocol_zookeeper::serve(listener, protocol, tasks.stopping(), SHUTDOWN_TIMEOUT),
         );
     } else {
         addresses.push(("zookeeper", None));

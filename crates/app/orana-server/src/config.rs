@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind, SsoSettings};
 use orana_core::Secret;
+use orana_protocol_zookeeper::{FourLetterWords, ZooKeeperSettings};
 use orana_tls::ClientAuthentication;
 use orana_transport::admission::{TransportSettings, is_loopback};
 use orana_transport::http::DEFAULT_NACOS_CONTEXT_PATH;
@@ -27,7 +28,6 @@ use tracing::level_filters::LevelFilter;
 
 use self::key::SettingField;
 use crate::protocol::dubbo::DubboSettings;
-use crate::protocol::zookeeper::{FourLetterWords, ZooKeeperSettings};
 
 pub use self::error::ServerConfigError;
 pub use self::key::{KEYS, SettingKey};

@@ -5,4 +5,3 @@ pub(crate) mod api;
 pub mod dubbo;
 pub(crate) mod eureka;
 pub(crate) mod nacos;
-pub mod zookeeper;

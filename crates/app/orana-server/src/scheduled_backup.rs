@@ -17,10 +17,11 @@ use orana_state::{Command, CommandAction};
 use tokio::time::sleep;
 
 use self::directory::BackupDirectory;
-pub use self::encryption::parse_recipient;
-pub(crate) use self::encryption::parse_recipients;
 use self::schedule::time_until_due;
 use crate::config::ServerConfig;
+
+pub use self::encryption::parse_recipient;
+pub(crate) use self::encryption::parse_recipients;
 
 /// The wall clock can jump, so the loop looks at it at least this often. It is also the delay after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);

@@ -12,6 +12,7 @@ use orana_core::Timestamp;
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_protocol_zookeeper::ZooKeeperAdapter;
 use orana_tls::TlsIdentity;
 use orana_transport::admission::{Admission, PortKind, is_loopback};
 use orana_transport::http::{ConsoleAddress, PathPrefix, SiteRoutes};
@@ -25,7 +26,6 @@ use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStr
 use crate::protocol::dubbo::DubboAdapter;
 use crate::protocol::eureka::{self, EurekaAdapter};
 use crate::protocol::nacos::{self, NacosAdapter, NacosFeatures};
-use crate::protocol::zookeeper::ZooKeeperAdapter;
 use crate::scheduled_backup::BackupScheduler;
 
 pub(super) struct Adapters {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_core::Secret;
+use orana_protocol_zookeeper::FourLetterWords;
 use orana_tls::ClientAuthentication;
 use orana_transport::units::{format_duration, format_size, parse_duration, parse_size};
 use tracing::level_filters::LevelFilter;
@@ -14,7 +15,6 @@ use tracing::level_filters::LevelFilter;
 use super::ServerConfig;
 use super::network::{GrpcAddress, parse_context_path, parse_networks, parse_prefix};
 use super::value::*;
-use crate::protocol::zookeeper::FourLetterWords;
 use crate::scheduled_backup::parse_recipients;
 
 /// One setting. Its default is that of the field in [`ServerConfig::default`].

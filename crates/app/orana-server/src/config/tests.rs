@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use orana_protocol_zookeeper::FOUR_LETTER_WORDS;
 use orana_transport::admission::is_loopback;
 
 use super::*;
-use crate::protocol::zookeeper::FOUR_LETTER_WORDS;
 
 fn file(text: &str) -> ConfigSources {
     ConfigSources {

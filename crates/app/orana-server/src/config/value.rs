@@ -9,11 +9,10 @@ use std::time::Duration;
 use orana_access::ProtocolKind;
 use orana_core::{NamespaceId, Secret};
 use orana_member::NamespaceQuotas;
+use orana_protocol_zookeeper::{FOUR_LETTER_WORDS, FourLetterWords};
 use orana_tls::ClientAuthentication;
 use orana_transport::units::{DURATION_UNITS, format_duration, format_size, parse_size, parse_with_unit};
 use tracing::level_filters::LevelFilter;
-
-use crate::protocol::zookeeper::{FOUR_LETTER_WORDS, FourLetterWords};
 
 /// Format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

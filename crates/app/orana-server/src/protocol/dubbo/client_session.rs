@@ -11,10 +11,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
-use std::sync::atomic::{
-    AtomicBool,
-    Ordering::{self, Relaxed},
-};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::{self, Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -25,12 +23,11 @@ use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
 use super::adapter::DubboAdapter;
-use super::exception;
 use super::layout::RegistrationNode;
-use super::notifier;
 use super::query::SubscriptionQuery;
 use super::registrar::{RegisterError, RegistrationWriter};
 use super::subscription::{ClientSubscription, DeliveryQueue, NotifyListener};
+use super::{exception, notifier};
 
 /// Maximum time for the first delivery before `subscribe` returns. Clients wait 10 s for the reply.
 const FIRST_NOTIFY_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use orana_core::registry::tree;
-/// Root of all registrations.
-pub(super) use orana_core::registry::tree::DEFAULT_ROOT as ROOT;
 use orana_core::{ServiceUrl, percent};
 use orana_state::NodeLifetime;
+
+/// Root of all registrations.
+pub(super) use orana_core::registry::tree::DEFAULT_ROOT as ROOT;
 
 /// Maximum length of a URL in bytes. A provider of an interface with 60 methods needs about 1,000.
 pub(super) const MAX_URL_BYTES: usize = 64 * 1024;

@@ -21,6 +21,9 @@ use orana_member::wall_time;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
 
+use names::group_or_default;
+use registration::InstanceLifetime;
+
 pub(super) use beat::HeartbeatSchedule;
 pub(crate) use beat::heartbeat_interval;
 pub(super) use encoded_list::EncodedList;
@@ -29,9 +32,6 @@ pub(super) use names::{check_group, namespace_id, service_id};
 pub(super) use publication::PublishedInstance;
 pub(crate) use registration::imported_registration;
 pub(super) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
-
-use names::group_or_default;
-use registration::InstanceLifetime;
 
 /// Limits the retries for a list that keeps changing. Its next push corrects the order anyway.
 const MAX_READS: usize = 3;

@@ -8,13 +8,13 @@ use std::time::Instant;
 use chrono::DateTime;
 use orana_state::{LeaseId, State};
 
-use super::adapter::ZooKeeperAdapter;
-use super::client_connection::ClientConnection;
+use crate::adapter::ZooKeeperAdapter;
+use crate::client_connection::ClientConnection;
 
 /// Lines grouped by when their subject expires, in seconds since 1970.
 type ExpirySets = BTreeMap<i64, Vec<String>>;
 
-pub(super) fn render(adapter: &ZooKeeperAdapter, connections: &[Arc<ClientConnection>]) -> String {
+pub(crate) fn render(adapter: &ZooKeeperAdapter, connections: &[Arc<ClientConnection>]) -> String {
     let member = &adapter.member;
     let state = member.read(State::clone);
     let now = Instant::now();

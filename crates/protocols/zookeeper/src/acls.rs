@@ -10,7 +10,7 @@ use orana_state::growth::MAX_CREATED_DEPTH;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, Command, CommandAction, NodeLifetime, Permission, State, WriteOp, path};
 
-use super::request_permissions::is_shared;
+use crate::request_permissions::is_shared;
 
 /// The entries of a list that the audit log names.
 const MAX_DESCRIBED_ENTRIES: usize = 8;
@@ -28,14 +28,14 @@ fn writes(action: &mut CommandAction) -> &mut [WriteOp] {
 }
 
 /// Whether the action creates a node with another list than the open one.
-pub(super) fn creates_protected_node(action: &mut CommandAction) -> bool {
+pub(crate) fn creates_protected_node(action: &mut CommandAction) -> bool {
     writes(action).iter().any(
         |write| matches!(write, WriteOp::Create { acl, .. } | WriteOp::CreateWithParents { acl, .. } if !is_open(acl)),
     )
 }
 
 /// Whether the action sets an ACL, or writes to a protected node or below one.
-pub(super) fn depends_on_acls(state: &State, action: &mut CommandAction) -> bool {
+pub(crate) fn depends_on_acls(state: &State, action: &mut CommandAction) -> bool {
     use Permission::{Create, Delete, Read, Write};
     let is_protected = |path: &str| {
         let node = state.node(path);
@@ -71,7 +71,7 @@ fn stays_open(caller: &Caller, path: &str) -> bool {
 
 /// Any client may create a config group as a directory, but Dubbo 2.7 reads the data of such a node as a global setting.
 /// The data is dropped instead of rejected, because Curator stores its IP address in each directory that it creates.
-pub(super) fn clear_foreign_groups(action: &mut CommandAction, may_write: impl Fn(&str) -> bool) {
+pub(crate) fn clear_foreign_groups(action: &mut CommandAction, may_write: impl Fn(&str) -> bool) {
     for write in writes(action) {
         if let WriteOp::Create { path, data, .. } | WriteOp::CreateWithParents { path, data, .. } = write
             && resources::is_config_group(path)
@@ -83,7 +83,7 @@ pub(super) fn clear_foreign_groups(action: &mut CommandAction, may_write: impl F
 }
 
 /// Keeps shared nodes open. Returns a command that must precede the action, if one is needed.
-pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction) -> Option<Command> {
+pub(crate) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction) -> Option<Command> {
     for write in writes(action) {
         if let WriteOp::Create { path, acl, .. } | WriteOp::CreateWithParents { path, acl, .. } = write
             && matches!(&acl[..], [only] if &*only.scheme == "auth")
@@ -129,7 +129,7 @@ pub(super) fn keep_shared_nodes_open(caller: &Caller, action: &mut CommandAction
 }
 
 /// Gives the change of an ACL its entry in the audit log.
-pub(super) fn audited(action: CommandAction) -> CommandAction {
+pub(crate) fn audited(action: CommandAction) -> CommandAction {
     let CommandAction::Write(WriteOp::SetAcl { path, acl, version }) = action else {
         return action;
     };

@@ -10,29 +10,29 @@ use orana_state::ensemble::{CONFIG_PATH, server_id};
 use orana_state::{StateStats, Zxid};
 use orana_wire::zookeeper::OpCode;
 
-use super::adapter::ZooKeeperAdapter;
-use super::client_connection::ClientConnection;
-use super::dump;
-use super::ensemble::EnsembleReport;
-use super::response_queue::CloseState;
-use super::settings::FOUR_LETTER_WORDS;
+use crate::adapter::ZooKeeperAdapter;
+use crate::client_connection::ClientConnection;
+use crate::dump;
+use crate::ensemble::EnsembleReport;
+use crate::response_queue::CloseState;
+use crate::settings::FOUR_LETTER_WORDS;
 
 /// The version for monitoring tools and clients. They parse the digits at the start. The date has the
 /// only format that all known parsers of `srvr` accept.
-pub(super) const VERSION: &str = concat!(
+pub(crate) const VERSION: &str = concat!(
     "3.9.0-orana-",
     env!("CARGO_PKG_VERSION"),
     ", built on 11/30/2026 00:00 GMT"
 );
 
 /// Returns the four-letter word at the start of a new connection, if there is one.
-pub(super) fn parse_word(bytes: &[u8]) -> Option<&'static str> {
+pub(crate) fn parse_word(bytes: &[u8]) -> Option<&'static str> {
     let first = bytes.get(..4)?;
     FOUR_LETTER_WORDS.into_iter().find(|word| word.as_bytes() == first)
 }
 
 /// Queues the reply and closes the connection after it.
-pub(super) fn respond(asking: &ClientConnection, word: &'static str) {
+pub(crate) fn respond(asking: &ClientConnection, word: &'static str) {
     let config = &asking.adapter.config;
     // The words have no credentials.
     let caller = asking.permissions.caller();

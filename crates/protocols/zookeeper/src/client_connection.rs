@@ -21,69 +21,69 @@ use orana_wire::zookeeper::request::decode_request;
 use orana_wire::zookeeper::response::data_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
 
-use super::adapter::ZooKeeperAdapter;
-use super::auth;
-use super::command::{self, ReplyKind};
-use super::error::failure_code;
-use super::read::ReadContext;
-use super::response_queue::{CloseState, DeferredRequest, ResponseQueue, WriteResult};
-use super::session::{self, ResumedSession, SessionLease};
-use super::socket_writer::SocketWriter;
-use super::stats::LatencyStats;
+use crate::adapter::ZooKeeperAdapter;
+use crate::auth;
+use crate::command::{self, ReplyKind};
+use crate::error::failure_code;
+use crate::read::ReadContext;
+use crate::response_queue::{CloseState, DeferredRequest, ResponseQueue, WriteResult};
+use crate::session::{self, ResumedSession, SessionLease};
+use crate::socket_writer::SocketWriter;
+use crate::stats::LatencyStats;
 
-pub(super) struct ClientConnection {
+pub(crate) struct ClientConnection {
     /// Reference to itself, to register as the holder of its session.
-    pub(super) weak_self: Weak<ClientConnection>,
-    pub(super) id: u64,
+    pub(crate) weak_self: Weak<ClientConnection>,
+    pub(crate) id: u64,
     /// Behind a trusted proxy, the address that the proxy has named.
-    pub(super) peer: SocketAddr,
-    pub(super) admitted: Arc<AdmittedClient>,
-    pub(super) adapter: Arc<ZooKeeperAdapter>,
-    pub(super) queue: Mutex<ResponseQueue>,
+    pub(crate) peer: SocketAddr,
+    pub(crate) admitted: Arc<AdmittedClient>,
+    pub(crate) adapter: Arc<ZooKeeperAdapter>,
+    pub(crate) queue: Mutex<ResponseQueue>,
     /// If both locks are needed, this one is locked before the queue.
-    pub(super) writer: Mutex<SocketWriter>,
-    pub(super) wakeup: TaskNotify,
-    pub(super) session: OnceLock<SessionLease>,
+    pub(crate) writer: Mutex<SocketWriter>,
+    pub(crate) wakeup: TaskNotify,
+    pub(crate) session: OnceLock<SessionLease>,
     /// For its watches.
-    pub(super) share: ClientShare,
+    pub(crate) share: ClientShare,
     /// Set together with `session`.
     tracked: OnceLock<TrackedConnection>,
     /// A resumed session, until a quorum has committed its claim.
-    pub(super) unclaimed: Mutex<Option<ResumedSession>>,
+    pub(crate) unclaimed: Mutex<Option<ResumedSession>>,
     /// Set when the client has to wait for the latest writes before it can have a session.
-    pub(super) catches_up: AtomicBool,
+    pub(crate) catches_up: AtomicBool,
     /// Set when this member has applied them.
-    pub(super) is_caught_up: AtomicBool,
+    pub(crate) is_caught_up: AtomicBool,
     /// Removed when the connection closes, which removes its watches.
-    pub(super) watcher: Mutex<Option<WatchHandle>>,
-    pub(super) permissions: super::access::ConnectionPermissions,
-    pub(super) watched_lists: Mutex<super::subscribers::WatchedLists>,
+    pub(crate) watcher: Mutex<Option<WatchHandle>>,
+    pub(crate) permissions: crate::access::ConnectionPermissions,
+    pub(crate) watched_lists: Mutex<crate::subscribers::WatchedLists>,
     /// Watches on directories that the client could not list; see `missing_directory.rs`. Removed like
     /// `watcher`.
-    pub(super) missing_directories: Mutex<Option<WatchHandle>>,
-    pub(super) connected_at: Timestamp,
-    pub(super) stats: ConnectionStats,
+    pub(crate) missing_directories: Mutex<Option<WatchHandle>>,
+    pub(crate) connected_at: Timestamp,
+    pub(crate) stats: ConnectionStats,
     /// Set if the queued output of all clients takes too many bytes, and this connection has the most.
-    pub(super) is_evicted: AtomicBool,
+    pub(crate) is_evicted: AtomicBool,
     /// Set once the client has sent a write that depends on an ACL. Its later writes may depend on the nodes of that one.
-    pub(super) uses_acls: AtomicBool,
+    pub(crate) uses_acls: AtomicBool,
     /// The port to which the client connected.
-    pub(super) local_port: u16,
+    pub(crate) local_port: u16,
 }
 
 /// Statistics of a connection for the four-letter words.
 #[derive(Default)]
-pub(super) struct ConnectionStats {
-    pub(super) received: AtomicU64,
-    pub(super) last_op: AtomicI32,
-    pub(super) last_xid: AtomicI64,
-    pub(super) latency: LatencyStats,
-    pub(super) last_latency_us: AtomicU64,
-    pub(super) last_reply_at_ms: AtomicU64,
+pub(crate) struct ConnectionStats {
+    pub(crate) received: AtomicU64,
+    pub(crate) last_op: AtomicI32,
+    pub(crate) last_xid: AtomicI64,
+    pub(crate) latency: LatencyStats,
+    pub(crate) last_latency_us: AtomicU64,
+    pub(crate) last_reply_at_ms: AtomicU64,
 }
 
 impl ClientConnection {
-    pub(super) fn new(
+    pub(crate) fn new(
         adapter: Arc<ZooKeeperAdapter>,
         admitted: Arc<AdmittedClient>,
         certificate: Option<&str>,
@@ -111,7 +111,7 @@ impl ClientConnection {
             catches_up: AtomicBool::new(false),
             is_caught_up: AtomicBool::new(false),
             watcher: Mutex::new(None),
-            permissions: super::access::ConnectionPermissions::new(&adapter, route, certificate),
+            permissions: crate::access::ConnectionPermissions::new(&adapter, route, certificate),
             watched_lists: Mutex::default(),
             missing_directories: Mutex::new(None),
             connected_at: orana_member::wall_time(),
@@ -128,7 +128,7 @@ impl ClientConnection {
 
     /// Removes the watches and closes the writing side of the socket. The connection task calls it once, at
     /// its end. `end_stream` is explained at [`SocketWriter::close`].
-    pub(super) fn disconnect(&self, end_stream: bool) {
+    pub(crate) fn disconnect(&self, end_stream: bool) {
         self.writer.lock().close(end_stream);
         if let Some(tracked) = self.tracked.get() {
             tracked.note_closed();
@@ -141,12 +141,12 @@ impl ClientConnection {
     }
 
     /// Whether the connection comes from a trusted proxy. Its end then says nothing about the client.
-    pub(super) fn proxy(&self) -> Option<std::net::IpAddr> {
+    pub(crate) fn proxy(&self) -> Option<std::net::IpAddr> {
         self.admitted.route().proxy
     }
 
     /// Closes the connection to free memory for others. Returns false if it is closing already.
-    pub(super) fn evict(&self) -> bool {
+    pub(crate) fn evict(&self) -> bool {
         let mut queue = self.queue.lock();
         if queue.close_state == CloseState::Now {
             return false;
@@ -159,18 +159,18 @@ impl ClientConnection {
     }
 
     /// The number of watches.
-    pub(super) fn watch_count(&self) -> usize {
+    pub(crate) fn watch_count(&self) -> usize {
         self.watcher.lock().as_ref().map_or(0, WatchHandle::len)
     }
 
     /// The watched paths, sorted.
-    pub(super) fn watched(&self) -> Vec<Arc<str>> {
+    pub(crate) fn watched(&self) -> Vec<Arc<str>> {
         self.watcher.lock().as_ref().map(WatchHandle::paths).unwrap_or_default()
     }
 
     /// Answers the deferred requests that are next in order and ready. Stops while too much output is
     /// queued; the connection task continues when the client has read it.
-    pub(super) fn process_queue(&self, state: &State, queue: &mut ResponseQueue) {
+    pub(crate) fn process_queue(&self, state: &State, queue: &mut ResponseQueue) {
         while queue.close_state == CloseState::Open {
             match queue.deferred.front() {
                 None => {
@@ -280,7 +280,7 @@ impl ClientConnection {
     }
 
     /// Queues the connect response for a resumed session.
-    pub(super) fn respond_resumed(&self, state: &State, resumed: ResumedSession, queue: &mut ResponseQueue) {
+    pub(crate) fn respond_resumed(&self, state: &State, resumed: ResumedSession, queue: &mut ResponseQueue) {
         let ResumedSession { session, read_only, .. } = resumed;
         match session::find_secret(state, session.lease, Some(&session.deadline)) {
             Some(secret) => {
@@ -318,7 +318,7 @@ impl ClientConnection {
     }
 
     /// Answers a resumed session whose claim no quorum can commit now. Its client can read then.
-    pub(super) fn resume_without_quorum(&self) {
+    pub(crate) fn resume_without_quorum(&self) {
         self.adapter.member.read(|state| {
             let resumed = self.unclaimed.lock().take();
             if let Some(resumed) = resumed {
@@ -334,7 +334,7 @@ impl ClientConnection {
         frame: &[u8],
         identities: &ClientIdentities,
     ) {
-        let Some((header, record)) = super::request::split_header(frame) else {
+        let Some((header, record)) = crate::request::split_header(frame) else {
             return;
         };
         let request = decode_request(header.op, record);
@@ -343,7 +343,7 @@ impl ClientConnection {
     }
 
     /// Answers a read immediately.
-    pub(super) fn respond(
+    pub(crate) fn respond(
         &self,
         state: &State,
         queue: &mut ResponseQueue,
@@ -385,7 +385,7 @@ impl ClientConnection {
     }
 
     /// Rejects a deferred write that was not submitted.
-    pub(super) fn reject(&self, tag: u64, code: ErrorCode) {
+    pub(crate) fn reject(&self, tag: u64, code: ErrorCode) {
         let mut queue = self.queue.lock();
         queue.resolve(tag, WriteResult::Failed(Some(code)));
         queue.needs_advance = true;
@@ -395,7 +395,7 @@ impl ClientConnection {
 
     /// If no quorum answers in time, gives a new client its session before the command is applied. The
     /// client can read then. The command keeps waiting.
-    pub(super) fn open_without_quorum(&self) {
+    pub(crate) fn open_without_quorum(&self) {
         self.adapter.member.read(|state| {
             let mut queue = self.queue.lock();
             let Some(DeferredRequest::Write {
@@ -430,7 +430,7 @@ impl ClientConnection {
         is_local_failure && can_move && self.adapter.member.is_shedding() && tracked.shed_early(Instant::now())
     }
 
-    pub(super) fn record_latency(&self, took: Duration, requests: u64) {
+    pub(crate) fn record_latency(&self, took: Duration, requests: u64) {
         self.adapter.stats.latency.record(took, requests);
         self.stats.latency.record(took, requests);
         self.stats.last_latency_us.store(took.as_micros() as u64, Relaxed);
@@ -439,7 +439,7 @@ impl ClientConnection {
     }
 
     /// Wakes the connection task if the queue has work for it.
-    pub(super) fn notify_task(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
+    pub(crate) fn notify_task(&self, queue: &mut ResponseQueue, wakeups: &mut PendingWakeups) {
         let news = queue.has_output()
             || queue.hold_until.is_some()
             || queue.unnoticed_directories.is_some()

@@ -11,8 +11,8 @@ use bytes::Buf;
 use orana_member::panic_policy::Mutex;
 use orana_tls::StreamWriteHalf;
 
-use super::response_queue::{OutputChunk, ResponseQueue};
-use super::stats::ZooKeeperCounters;
+use crate::response_queue::{OutputChunk, ResponseQueue};
+use crate::stats::ZooKeeperCounters;
 
 /// Maximum slices per system call.
 const MAX_SLICES: usize = 64;
@@ -21,7 +21,7 @@ const MAX_SLICES: usize = 64;
 /// many tasks and few fan-out threads.
 const MAX_DIRECT_WRITE_BYTES: usize = 16 * 1024;
 
-pub(super) struct SocketWriter {
+pub(crate) struct SocketWriter {
     /// `None` after the connection has closed.
     socket: Option<StreamWriteHalf>,
     /// Output taken from the queue but not yet accepted by the socket.
@@ -33,7 +33,7 @@ pub(super) struct SocketWriter {
 }
 
 impl SocketWriter {
-    pub(super) fn new(socket: StreamWriteHalf, now: Instant) -> SocketWriter {
+    pub(crate) fn new(socket: StreamWriteHalf, now: Instant) -> SocketWriter {
         SocketWriter {
             socket: Some(socket),
             unsent: VecDeque::new(),
@@ -43,7 +43,7 @@ impl SocketWriter {
     }
 
     /// Takes all sendable output from the queue.
-    pub(super) fn load_output(&mut self, queue: &mut ResponseQueue, stats: &ZooKeeperCounters) {
+    pub(crate) fn load_output(&mut self, queue: &mut ResponseQueue, stats: &ZooKeeperCounters) {
         queue.wakeup_pending = false;
         queue.drain_output(&mut self.unsent);
         let sent = std::mem::take(&mut queue.sent);
@@ -66,7 +66,7 @@ impl SocketWriter {
     ///
     /// # Errors
     /// The connection is broken.
-    pub(super) fn write(&mut self, queue: &Mutex<ResponseQueue>, stats: &ZooKeeperCounters) -> Result<()> {
+    pub(crate) fn write(&mut self, queue: &Mutex<ResponseQueue>, stats: &ZooKeeperCounters) -> Result<()> {
         let Some(socket) = &self.socket else { return Ok(()) };
         while let Some(first) = self.unsent.front() {
             let result = if self.unsent.len() == 1 {
@@ -97,7 +97,7 @@ impl SocketWriter {
 
     /// Sends the queued output from a fan-out thread, if this is the only pending work and the socket
     /// accepts all of it. Returns false if the connection task must be woken.
-    pub(super) fn write_directly(&mut self, queue: &Mutex<ResponseQueue>, stats: &ZooKeeperCounters) -> bool {
+    pub(crate) fn write_directly(&mut self, queue: &Mutex<ResponseQueue>, stats: &ZooKeeperCounters) -> bool {
         if self.socket.is_none() {
             return true;
         }
@@ -119,18 +119,18 @@ impl SocketWriter {
     }
 
     /// Whether the socket has accepted all output.
-    pub(super) fn is_drained(&self) -> bool {
+    pub(crate) fn is_drained(&self) -> bool {
         self.unsent.is_empty()
     }
 
     /// When the socket last accepted output.
-    pub(super) fn last_progress(&self) -> Instant {
+    pub(crate) fn last_progress(&self) -> Instant {
         self.progress
     }
 
     /// Drops the remaining output. With `end_stream`, the client sees the end of the stream after all
     /// written output. Otherwise the socket closes when its read half is dropped.
-    pub(super) fn close(&mut self, end_stream: bool) {
+    pub(crate) fn close(&mut self, end_stream: bool) {
         self.unsent = VecDeque::new();
         if let Some(socket) = self.socket.take()
             && !end_stream

@@ -7,17 +7,17 @@ use orana_transport::admission::UnauthenticatedSession;
 use orana_wire::zookeeper::ConnectRequest;
 use orana_wire::zookeeper::frame::next_frame;
 
-use super::client_connection::ClientConnection;
+use crate::client_connection::ClientConnection;
 
 /// The state of one connection before its login.
 #[derive(Default)]
-pub(super) struct LoginProgress {
+pub(crate) struct LoginProgress {
     session: Option<UnauthenticatedSession>,
 }
 
 impl LoginProgress {
     /// Checks the connect request at the start of `bytes`. Returns false if the connection must close.
-    pub(super) fn admit_connect(&mut self, connection: &ClientConnection, bytes: &[u8]) -> bool {
+    pub(crate) fn admit_connect(&mut self, connection: &ClientConnection, bytes: &[u8]) -> bool {
         if self.session.is_some() || connection.permissions.has_role() {
             return true;
         }
@@ -50,7 +50,7 @@ impl LoginProgress {
     }
 
     /// Called after the handshake, whenever the connection has done some work.
-    pub(super) fn update(&mut self, connection: &ClientConnection) {
+    pub(crate) fn update(&mut self, connection: &ClientConnection) {
         let admitted = &connection.admitted;
         if admitted.is_logged_in() {
             return;

@@ -10,31 +10,33 @@ use std::time::{Duration, Instant};
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
-use orana_catalog::{ClientCollector, ClientScope, SubscriberIndex, SubscriptionTarget};
-use orana_catalog::{ClientLabel, ClientSubscriptions, ConfigId, ConfigListener, Subscriber, SubscriberSource};
+use orana_catalog::{
+    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, ConfigId, ConfigListener, Subscriber,
+    SubscriberIndex, SubscriberSource, SubscriptionTarget,
+};
 use orana_member::WatchKind;
 use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
 
-use super::adapter::ZooKeeperAdapter;
-use super::client_connection::ClientConnection;
-use super::read::MAX_WATCHES_PER_CONNECTION;
+use crate::adapter::ZooKeeperAdapter;
+use crate::client_connection::ClientConnection;
+use crate::read::MAX_WATCHES_PER_CONNECTION;
 
 /// A client that keeps its session for this time, but does not read a changed list, has unsubscribed.
 const UNSUBSCRIBE_TIME: Duration = Duration::from_secs(60);
 
 /// The ids of the connections that have read each list with a watch, by the hash of its path.
-pub(super) type ListReaders = SubscriberIndex<u64, u64>;
+pub(crate) type ListReaders = SubscriberIndex<u64, u64>;
 
 /// The lists of services that a connection has read with a watch, by the hash of their paths.
 #[derive(Default)]
-pub(super) struct WatchedLists {
+pub(crate) struct WatchedLists {
     revisions: HashMap<u64, i64, RandomState>,
     behind_since: HashMap<u64, Instant, RandomState>,
 }
 
 impl ClientConnection {
-    pub(super) fn record_list_read(&self, state: &State, request: &ClientRequest<'_>) {
+    pub(crate) fn record_list_read(&self, state: &State, request: &ClientRequest<'_>) {
         let (paths, revision) = match request {
             ClientRequest::GetChildren(list) | ClientRequest::GetChildren2(list) if list.watch => {
                 (std::slice::from_ref(&list.path), state.zxid().0)
@@ -62,7 +64,7 @@ impl ClientConnection {
     }
 
     /// Must follow the removal of the watches, after which the connection reads no further list.
-    pub(super) fn forget_list_reads(&self) {
+    pub(crate) fn forget_list_reads(&self) {
         let lists = std::mem::take(&mut *self.watched_lists.lock());
         let mut readers = self.adapter.list_readers.lock();
         for hash in lists.revisions.keys() {

@@ -19,16 +19,16 @@ use orana_wire::zookeeper::request::AuthRequest;
 use orana_wire::zookeeper::response::token_body;
 use orana_wire::zookeeper::{ClientRequest, ErrorCode};
 
-use super::adapter::ZooKeeperAdapter;
-use super::auth;
-use super::client_connection::ClientConnection;
-use super::request_permissions::{self, RequestPermissions};
-use super::response_queue::{CloseState, DeferredRequest};
+use crate::adapter::ZooKeeperAdapter;
+use crate::auth;
+use crate::client_connection::ClientConnection;
+use crate::request_permissions::{self, RequestPermissions};
+use crate::response_queue::{CloseState, DeferredRequest};
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The permissions of one connection.
-pub(super) struct ConnectionPermissions {
+pub(crate) struct ConnectionPermissions {
     caller: Mutex<Caller>,
     /// Spares the usual client all checks.
     is_unrestricted: AtomicBool,
@@ -45,7 +45,7 @@ fn is_unrestricted(caller: &Caller) -> bool {
 
 impl ConnectionPermissions {
     /// `certificate` is the name in the certificate of the client.
-    pub(super) fn new(
+    pub(crate) fn new(
         adapter: &ZooKeeperAdapter,
         route: ClientRoute,
         certificate: Option<&str>,
@@ -62,37 +62,37 @@ impl ConnectionPermissions {
         }
     }
 
-    pub(super) fn caller(&self) -> Caller {
+    pub(crate) fn caller(&self) -> Caller {
         self.caller.lock().clone()
     }
 
-    pub(super) fn has_role(&self) -> bool {
+    pub(crate) fn has_role(&self) -> bool {
         self.is_unrestricted.load(Acquire) || self.caller.lock().role().is_some()
     }
 
     /// `None` if the client may read and write everywhere.
-    pub(super) fn restricted_caller(&self) -> Option<Caller> {
+    pub(crate) fn restricted_caller(&self) -> Option<Caller> {
         (!self.is_unrestricted.load(Acquire)).then(|| self.caller())
     }
 
-    pub(super) fn is_checking(&self) -> bool {
+    pub(crate) fn is_checking(&self) -> bool {
         self.is_checking.load(Acquire)
     }
 
     /// Whether the client gets events about this path.
-    pub(super) fn may_see(&self, path: &str) -> bool {
+    pub(crate) fn may_see(&self, path: &str) -> bool {
         self.is_unrestricted.load(Acquire) || request_permissions::may_see(&self.caller.lock(), path)
     }
 
     /// Whether the client may list the children of this path.
-    pub(super) fn may_list(&self, path: &str) -> bool {
+    pub(crate) fn may_list(&self, path: &str) -> bool {
         self.is_unrestricted.load(Acquire) || request_permissions::may_list(&self.caller.lock(), path)
     }
 }
 
 impl ClientConnection {
     /// Whether the permissions of the client allow a request. `None` is a malformed one.
-    pub(super) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
+    pub(crate) fn permits(&self, request: Option<&ClientRequest<'_>>) -> bool {
         if self.permissions.has_unbound_user.load(Relaxed) {
             self.permissions.has_unbound_user.store(false, Relaxed);
             let identities = self.queue.lock().identities.clone();
@@ -161,7 +161,7 @@ impl ClientConnection {
     }
 
     /// Answers an `auth` request. Its name can be a user of the server, or only a name in ACLs.
-    pub(super) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
+    pub(crate) fn authenticate(self: &Arc<Self>, xid: i32, request: &AuthRequest<'_>) {
         let (known, super_digest) = (
             self.queue.lock().identities.clone(),
             self.adapter.config.super_digest.as_ref(),
@@ -261,11 +261,11 @@ impl ClientConnection {
     }
 
     /// Otherwise the server answers like a ZooKeeper without SASL.
-    pub(super) fn offers_sasl(&self) -> bool {
+    pub(crate) fn offers_sasl(&self) -> bool {
         self.permissions.caller().account().is_none() && self.adapter.access.users().iter().any(Account::has_digest_md5)
     }
 
-    pub(super) fn continue_sasl(&self, xid: i32, token: &[u8]) {
+    pub(crate) fn continue_sasl(&self, xid: i32, token: &[u8]) {
         let sent = self.permissions.challenge.lock().take();
         let reply = match sent {
             None => DigestChallenge::new()
@@ -301,14 +301,14 @@ impl ClientConnection {
 }
 
 impl ZooKeeperAdapter {
-    pub(super) fn all_connections(&self) -> Vec<Arc<ClientConnection>> {
+    pub(crate) fn all_connections(&self) -> Vec<Arc<ClientConnection>> {
         self.connections.lock().values().cloned().collect()
     }
 
     /// Ends the sessions of accounts that were removed or have a new password. If an account only has different
     /// permissions, its clients lose their connections, keep their sessions and log in again. Runs until the server
     /// stops.
-    pub(crate) async fn disconnect_changed_accounts(self: Arc<Self>) {
+    pub async fn disconnect_changed_accounts(self: Arc<Self>) {
         loop {
             tokio::time::sleep(ACCOUNT_CHECK_INTERVAL).await;
             if !self.access.has_administrator() {

@@ -6,12 +6,12 @@ use orana_wire::zookeeper::request::{AddWatchRequest, CheckWatchesRequest, SetWa
 use orana_wire::zookeeper::response::number_body;
 use orana_wire::zookeeper::{ErrorCode, NullableString};
 
-use super::read::ReadContext;
-use super::response_queue::ResponseQueue;
+use crate::read::ReadContext;
+use crate::response_queue::ResponseQueue;
 
 /// `addWatch`: adds a persistent or a persistent recursive watch. The node need not exist, and no
 /// permission is needed.
-pub(super) fn add(reader: &ReadContext<'_>, xid: i32, request: &AddWatchRequest<'_>, queue: &mut ResponseQueue) {
+pub(crate) fn add(reader: &ReadContext<'_>, xid: i32, request: &AddWatchRequest<'_>, queue: &mut ResponseQueue) {
     let kind = match request.mode {
         0 => WatchKind::Persistent,
         1 => WatchKind::Recursive,
@@ -29,7 +29,7 @@ pub(super) fn add(reader: &ReadContext<'_>, xid: i32, request: &AddWatchRequest<
 }
 
 /// `checkWatches`: checks whether the connection has such a watch.
-pub(super) fn check(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
+pub(crate) fn check(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
     let Some(kind) = kind(request.kind) else {
         return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
@@ -41,7 +41,7 @@ pub(super) fn check(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRe
 }
 
 /// `removeWatches`: removes watches of a kind.
-pub(super) fn remove(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
+pub(crate) fn remove(reader: &ReadContext<'_>, xid: i32, request: &CheckWatchesRequest<'_>, queue: &mut ResponseQueue) {
     let Some(kind) = kind(request.kind) else {
         return reader.reject(xid, ErrorCode::MarshallingError, queue);
     };
@@ -66,7 +66,7 @@ fn kind(number: i32) -> Option<Option<WatchKind>> {
 
 /// `setWatches` and `setWatches2`: sends events for changes that the client has missed, and adds the
 /// other watches. `persistent` holds the two lists that only `setWatches2` has.
-pub(super) fn restore(
+pub(crate) fn restore(
     reader: &ReadContext<'_>,
     xid: i32,
     request: &SetWatchesRequest<'_>,

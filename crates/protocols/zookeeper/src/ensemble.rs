@@ -11,18 +11,18 @@ use orana_state::{EnsembleMember, Zxid};
 const MAX_SYNCED_LAG: u64 = 1000;
 
 /// The cluster, as one of its members sees it.
-pub(super) struct EnsembleReport {
+pub(crate) struct EnsembleReport {
     /// The member that has written the report.
-    pub(super) status: MemberStatus,
+    pub(crate) status: MemberStatus,
     /// All members with the addresses that they report.
-    pub(super) members: Vec<(MemberReport, MemberAddresses)>,
+    pub(crate) members: Vec<(MemberReport, MemberAddresses)>,
     /// The change with which clients learned of the present members; 0 if they have not.
-    pub(super) version: Zxid,
+    pub(crate) version: Zxid,
 }
 
 impl EnsembleReport {
     /// The `Mode` of `srvr`, and the `server_state` of `mntr`.
-    pub(super) fn mode(&self) -> &'static str {
+    pub(crate) fn mode(&self) -> &'static str {
         match self.status.role {
             // It serves no clients.
             _ if self.status.removal.is_some() => "removed",
@@ -34,7 +34,7 @@ impl EnsembleReport {
     }
 
     /// The `peer_state` of `mntr`.
-    pub(super) fn peer_state(&self) -> &'static str {
+    pub(crate) fn peer_state(&self) -> &'static str {
         match self.mode() {
             "leader" => "leading - broadcast",
             "follower" => "following - broadcast",
@@ -44,13 +44,13 @@ impl EnsembleReport {
     }
 
     /// Number of voters.
-    pub(super) fn quorum_size(&self) -> usize {
+    pub(crate) fn quorum_size(&self) -> usize {
         self.count(|member| member.role != MemberRole::Learner)
     }
 
     /// Rows of `mntr` that only the leader has. Versions before 3.6 call the learners followers, and
     /// monitoring tools look for either name.
-    pub(super) fn leader_rows(&self) -> Vec<(&'static str, u128)> {
+    pub(crate) fn leader_rows(&self) -> Vec<(&'static str, u128)> {
         let Some(uptime) = self.status.leading_for.filter(|_| self.mode() == "leader") else {
             return Vec::new();
         };
@@ -69,7 +69,7 @@ impl EnsembleReport {
     }
 
     /// The lines that `conf` has only for members of an ensemble.
-    pub(super) fn configuration(&self) -> String {
+    pub(crate) fn configuration(&self) -> String {
         let members: Vec<_> = self.members.iter().map(ensemble_member).collect();
         let own = members.iter().find(|member| member.id == self.status.member.0);
         let port = own.and_then(|own| own.peer_address.rsplit_once(':'));

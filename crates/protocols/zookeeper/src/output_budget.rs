@@ -3,7 +3,8 @@
 //! connection to close.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use bytes::{Bytes, BytesMut};
 
@@ -13,7 +14,7 @@ const REPORT_STEP_BYTES: usize = 16 * 1024;
 
 /// Totals over all connections, in bytes.
 #[derive(Debug)]
-pub(crate) struct OutputBudget {
+pub struct OutputBudget {
     /// Output of single connections.
     own: AtomicUsize,
     /// Shared responses that only unread output still refers to.
@@ -22,13 +23,13 @@ pub(crate) struct OutputBudget {
 }
 
 /// The share of one connection. Dropping it releases the bytes.
-pub(super) struct BudgetShare {
+pub(crate) struct BudgetShare {
     all: Arc<OutputBudget>,
     counted: usize,
 }
 
 /// A response that several connections send.
-pub(super) struct SharedResponse {
+pub(crate) struct SharedResponse {
     bytes: BytesMut,
     all: Arc<OutputBudget>,
     stale: AtomicBool,
@@ -38,7 +39,7 @@ pub(super) struct SharedResponse {
 struct SharedBytes(Arc<SharedResponse>);
 
 impl OutputBudget {
-    pub(super) fn new(limit: usize) -> Arc<OutputBudget> {
+    pub(crate) fn new(limit: usize) -> Arc<OutputBudget> {
         Arc::new(OutputBudget {
             own: AtomicUsize::new(0),
             stale: AtomicUsize::new(0),
@@ -47,37 +48,37 @@ impl OutputBudget {
     }
 
     /// Total bytes.
-    pub(crate) fn bytes(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.own.load(Relaxed).saturating_add(self.stale.load(Relaxed))
     }
 
     /// Whether the limit is exceeded.
-    pub(super) fn is_exceeded(&self) -> bool {
+    pub(crate) fn is_exceeded(&self) -> bool {
         self.bytes() > self.limit
     }
 
     /// Whether shared responses take the larger part.
-    pub(super) fn is_mostly_shared(&self) -> bool {
+    pub(crate) fn is_mostly_shared(&self) -> bool {
         self.stale.load(Relaxed) > self.own.load(Relaxed)
     }
 
-    pub(super) fn limit(&self) -> usize {
+    pub(crate) fn limit(&self) -> usize {
         self.limit
     }
 }
 
 impl BudgetShare {
-    pub(super) fn of(all: Arc<OutputBudget>) -> BudgetShare {
+    pub(crate) fn of(all: Arc<OutputBudget>) -> BudgetShare {
         BudgetShare { all, counted: 0 }
     }
 
     /// Whether so many further bytes fit into the limit for all connections.
-    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
         self.all.bytes().saturating_add(bytes) <= self.all.limit
     }
 
     /// Sets the current number of unshared bytes of this connection.
-    pub(super) fn set(&mut self, bytes: usize) {
+    pub(crate) fn set(&mut self, bytes: usize) {
         if bytes > self.counted && bytes - self.counted >= REPORT_STEP_BYTES {
             self.all.own.fetch_add(bytes - self.counted, Relaxed);
             self.counted = bytes;
@@ -95,18 +96,18 @@ impl Drop for BudgetShare {
 }
 
 impl SharedResponse {
-    pub(super) fn new(bytes: BytesMut, all: Arc<OutputBudget>) -> Arc<SharedResponse> {
+    pub(crate) fn new(bytes: BytesMut, all: Arc<OutputBudget>) -> Arc<SharedResponse> {
         let stale = AtomicBool::new(false);
         Arc::new(SharedResponse { bytes, all, stale })
     }
 
     /// The bytes of the response. All clones share the memory.
-    pub(super) fn to_bytes(self: &Arc<Self>) -> Bytes {
+    pub(crate) fn to_bytes(self: &Arc<Self>) -> Bytes {
         Bytes::from_owner(SharedBytes(self.clone()))
     }
 
     /// Called when the cache drops the response: from now on only unread output keeps it in memory.
-    pub(super) fn mark_evicted(&self) {
+    pub(crate) fn mark_evicted(&self) {
         if !self.stale.swap(true, Relaxed) {
             self.all.stale.fetch_add(self.bytes.len(), Relaxed);
         }

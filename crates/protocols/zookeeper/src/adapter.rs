@@ -10,35 +10,37 @@ use orana_core::ClientThrottle;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 
-use super::client_connection::ClientConnection;
-use super::output_budget::OutputBudget;
-use super::response_cache::ResponseCache;
-use super::response_queue::CloseState;
-use super::settings::ZooKeeperSettings;
-use super::stats::ZooKeeperCounters;
-use super::subscribers::ListReaders;
+use crate::client_connection::ClientConnection;
+use crate::output_budget::OutputBudget;
+use crate::response_cache::ResponseCache;
+use crate::response_queue::CloseState;
+use crate::settings::ZooKeeperSettings;
+use crate::stats::ZooKeeperCounters;
+use crate::subscribers::ListReaders;
 
 /// The ZooKeeper protocol adapter, one for each listening address.
 pub struct ZooKeeperAdapter {
-    pub(super) member: MemberHandle,
-    pub(super) access: Arc<orana_access::AccessControl>,
-    pub(super) config: Arc<ZooKeeperSettings>,
-    pub(crate) stats: ZooKeeperCounters,
+    pub(crate) member: MemberHandle,
+    pub(crate) access: Arc<orana_access::AccessControl>,
+    pub(crate) config: Arc<ZooKeeperSettings>,
+    /// The counters for the four-letter words and the metrics.
+    pub stats: ZooKeeperCounters,
     /// Set when the port opens.
-    pub(crate) port: OnceLock<orana_api::status::PortStatus>,
-    pub(super) response_cache: ResponseCache,
-    pub(super) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
-    pub(super) list_readers: Mutex<ListReaders>,
+    pub port: OnceLock<orana_api::status::PortStatus>,
+    pub(crate) response_cache: ResponseCache,
+    pub(crate) connections: Mutex<HashMap<u64, Arc<ClientConnection>, ahash::RandomState>>,
+    pub(crate) list_readers: Mutex<ListReaders>,
     /// Makes the keys of `list_readers`.
-    pub(super) path_hasher: ahash::RandomState,
+    pub(crate) path_hasher: ahash::RandomState,
     /// The accounts of the sessions that have logged in at this member.
-    pub(super) session_accounts: Mutex<HashMap<orana_state::LeaseId, orana_access::Caller>>,
+    pub(crate) session_accounts: Mutex<HashMap<orana_state::LeaseId, orana_access::Caller>>,
     /// Limits log lines about clients, by address.
     log_throttle: Mutex<ClientThrottle>,
-    pub(crate) output_budget: Arc<OutputBudget>,
+    /// The memory of output that clients have not read yet.
+    pub output_budget: Arc<OutputBudget>,
     /// True while a connection is closing to free queued output.
     evicting: AtomicBool,
-    pub(super) started: Instant,
+    pub(crate) started: Instant,
     /// Set when the server stops: the time after which no connection reads further requests.
     stop_deadline: OnceLock<Instant>,
     next_id: AtomicU64,
@@ -72,13 +74,13 @@ impl ZooKeeperAdapter {
         })
     }
 
-    pub(super) fn next_connection_id(&self) -> u64 {
+    pub(crate) fn next_connection_id(&self) -> u64 {
         self.next_id.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Tells all connections to close when their client pauses, and at the latest after `drain_timeout`. Each
     /// one answers the requests that it has read.
-    pub(super) fn stop(&self, drain_timeout: Duration) {
+    pub(crate) fn stop(&self, drain_timeout: Duration) {
         self.stop_deadline.get_or_init(|| Instant::now() + drain_timeout);
         for connection in self.connections.lock().values() {
             connection.wakeup.notify();
@@ -87,7 +89,7 @@ impl ZooKeeperAdapter {
 
     /// If the queued output of all clients exceeds its limit, closes the connection with the most queued
     /// bytes. Only one connection closes at a time, because the bytes it frees may be enough.
-    pub(super) fn enforce_output_budget(&self) {
+    pub(crate) fn enforce_output_budget(&self) {
         if !self.output_budget.is_exceeded() || self.evicting.swap(true, Ordering::AcqRel) {
             return;
         }
@@ -114,7 +116,7 @@ impl ZooKeeperAdapter {
     }
 
     /// Called when a connection has closed and freed its queued output.
-    pub(super) fn on_connection_closed(&self, closed: &ClientConnection) {
+    pub(crate) fn on_connection_closed(&self, closed: &ClientConnection) {
         if closed.is_evicted.load(Ordering::Relaxed) {
             self.evicting.store(false, Ordering::Release);
             self.enforce_output_budget();
@@ -122,19 +124,19 @@ impl ZooKeeperAdapter {
     }
 
     /// Logs an error of a client, rate-limited per client address and in total.
-    pub(super) fn log_client_error(&self, peer: SocketAddr, what: std::fmt::Arguments<'_>) {
+    pub(crate) fn log_client_error(&self, peer: SocketAddr, what: std::fmt::Arguments<'_>) {
         let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
         if let Some(withheld) = admitted {
             tracing::warn!(%peer, withheld, "{what}");
         }
     }
 
-    pub(super) fn stop_deadline(&self) -> Option<Instant> {
+    pub(crate) fn stop_deadline(&self) -> Option<Instant> {
         self.stop_deadline.get().copied()
     }
 
     /// Number of open connections.
-    pub(crate) fn connection_count(&self) -> usize {
+    pub fn connection_count(&self) -> usize {
         self.connections.lock().len()
     }
 }

@@ -13,8 +13,8 @@ use orana_state::{ClientIdentities, Permission};
 use orana_wire::zookeeper::ErrorCode;
 use orana_wire::zookeeper::request::ReconfigRequest;
 
-use super::client_connection::ClientConnection;
-use super::command::ReplyKind;
+use crate::client_connection::ClientConnection;
+use crate::command::ReplyKind;
 
 /// A voter that lacks more log entries than this does not count toward the new quorum.
 const MAX_VOTER_LAG: u64 = 1000;
@@ -47,7 +47,7 @@ type ReconfigRejection = (ErrorCode, String);
 
 impl ClientConnection {
     /// Changes the members in the background and answers the request afterwards.
-    pub(super) fn reconfigure(self: &Arc<Self>, xid: i32, request: &ReconfigRequest<'_>, now: Instant) {
+    pub(crate) fn reconfigure(self: &Arc<Self>, xid: i32, request: &ReconfigRequest<'_>, now: Instant) {
         let owned = |text: &Option<std::borrow::Cow<'_, str>>| text.as_deref().map(str::to_owned);
         let task = ReconfigTask {
             joining: owned(&request.joining),

@@ -11,25 +11,25 @@ use orana_state::{CommandAction, LeaseId, State};
 use orana_wire::zookeeper::{ConnectRequest, ConnectResponse};
 use subtle::ConstantTimeEq;
 
-use super::settings::ZooKeeperSettings;
+use crate::settings::ZooKeeperSettings;
 
 /// The session of a connection.
-pub(super) struct SessionLease {
-    pub(super) lease: LeaseId,
-    pub(super) deadline: Arc<LeaseDeadline>,
-    pub(super) timeout_ms: u32,
+pub(crate) struct SessionLease {
+    pub(crate) lease: LeaseId,
+    pub(crate) deadline: Arc<LeaseDeadline>,
+    pub(crate) timeout_ms: u32,
 }
 
 /// A session whose client waits for the connect response.
-pub(super) struct ResumedSession {
-    pub(super) session: SessionLease,
+pub(crate) struct ResumedSession {
+    pub(crate) session: SessionLease,
     /// The `readOnly` byte of the request.
-    pub(super) read_only: Option<bool>,
-    pub(super) since: Instant,
+    pub(crate) read_only: Option<bool>,
+    pub(crate) since: Instant,
 }
 
 /// How to answer a connect request.
-pub(super) enum ConnectDecision {
+pub(crate) enum ConnectDecision {
     /// The client has seen a newer zxid than this server has. Closing the connection makes it try another
     /// server.
     ClientAhead,
@@ -46,7 +46,7 @@ pub(super) enum ConnectDecision {
 }
 
 /// Decides how to answer a connect request.
-pub(super) fn decide_connect(
+pub(crate) fn decide_connect(
     member: &MemberHandle,
     config: &ZooKeeperSettings,
     request: &ConnectRequest<'_>,
@@ -107,13 +107,13 @@ pub(super) fn decide_connect(
 }
 
 /// The secret of a lease, also if the command that creates it is not applied yet.
-pub(super) fn find_secret(state: &State, lease: LeaseId, deadline: Option<&LeaseDeadline>) -> Option<[u8; 16]> {
+pub(crate) fn find_secret(state: &State, lease: LeaseId, deadline: Option<&LeaseDeadline>) -> Option<[u8; 16]> {
     let known = state.lease(lease).map(|lease| lease.secret);
     known.or_else(|| deadline?.unwritten_secret())
 }
 
 /// Makes `holder` the only connection of the session.
-pub(super) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHolder>) {
+pub(crate) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHolder>) {
     session
         .deadline
         .set_period(Duration::from_millis(u64::from(session.timeout_ms)));
@@ -121,7 +121,7 @@ pub(super) fn attach(session: &SessionLease, holder: std::sync::Weak<dyn LeaseHo
 }
 
 /// Encodes the connect response. It has the `readOnly` byte only if the client sent one.
-pub(super) fn connect_response(lease: LeaseId, secret: [u8; 16], timeout_ms: u32, read_only: Option<bool>) -> BytesMut {
+pub(crate) fn connect_response(lease: LeaseId, secret: [u8; 16], timeout_ms: u32, read_only: Option<bool>) -> BytesMut {
     let mut frame = BytesMut::new();
     ConnectResponse {
         timeout_ms: timeout_ms as i32,
@@ -134,7 +134,7 @@ pub(super) fn connect_response(lease: LeaseId, secret: [u8; 16], timeout_ms: u32
 }
 
 /// Encodes the connect response for an expired session.
-pub(super) fn rejected_response(read_only: Option<bool>) -> BytesMut {
+pub(crate) fn rejected_response(read_only: Option<bool>) -> BytesMut {
     let mut frame = BytesMut::new();
     ConnectResponse::rejected(read_only.map(|_| false)).encode(&mut frame);
     frame

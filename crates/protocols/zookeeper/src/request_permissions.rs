@@ -21,33 +21,33 @@ const SEQUENTIAL: [i32; 3] = [2, 3, 6];
 const MAX_DIRECTORY_DATA_BYTES: usize = 64;
 
 /// The permissions of a client for one request.
-pub(super) struct RequestPermissions<'a> {
-    pub(super) caller: &'a Caller,
+pub(crate) struct RequestPermissions<'a> {
+    pub(crate) caller: &'a Caller,
     /// Whether a node exists that the session of the client does not own.
-    pub(super) is_foreign: &'a dyn Fn(&str) -> bool,
+    pub(crate) is_foreign: &'a dyn Fn(&str) -> bool,
 }
 
 /// Clients need the directories above their nodes, the list of members and the cluster ID.
-pub(super) fn is_shared(caller: &Caller, path: &str) -> bool {
+pub(crate) fn is_shared(caller: &Caller, path: &str) -> bool {
     matches!(path, CONFIG_PATH | CLUSTER_ID_PATH)
         || (caller.is_guest() && resources::is_top_directory(path))
         || caller.passes_through(path)
 }
 
 /// Whether the client may learn that the node exists.
-pub(super) fn may_see(caller: &Caller, path: &str) -> bool {
+pub(crate) fn may_see(caller: &Caller, path: &str) -> bool {
     caller.sees(PUBLIC_NAMESPACE, path) || is_shared(caller, path)
 }
 
 /// Whether the client may list the children of the node. A guest may use a foreign group as a directory, but does not
 /// learn the names in it.
-pub(super) fn may_list(caller: &Caller, path: &str) -> bool {
+pub(crate) fn may_list(caller: &Caller, path: &str) -> bool {
     caller.sees(PUBLIC_NAMESPACE, path) || (is_shared(caller, path) && !caller.is_guest())
 }
 
 /// The names of the children that the client may see; `None` if it may see all. A shared directory such as `/services`
 /// also has the names of other teams.
-pub(super) fn visible_children<'s>(caller: &Caller, path: &str, node: &NodeRef<'s>) -> Option<Vec<Cow<'s, str>>> {
+pub(crate) fn visible_children<'s>(caller: &Caller, path: &str, node: &NodeRef<'s>) -> Option<Vec<Cow<'s, str>>> {
     if caller.sees_all_below(PUBLIC_NAMESPACE, path) {
         return None;
     }
@@ -61,7 +61,7 @@ pub(super) fn visible_children<'s>(caller: &Caller, path: &str, node: &NodeRef<'
 }
 
 /// The number of nodes below `node` that the client may see. Only shared directories are walked.
-pub(super) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> usize {
+pub(crate) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> usize {
     if caller.sees_all_below(PUBLIC_NAMESPACE, path) {
         return node.descendants();
     }
@@ -76,7 +76,7 @@ pub(super) fn count_visible(caller: &Caller, path: &str, node: NodeRef<'_>) -> u
 }
 
 /// The paths of the nodes that a request creates.
-pub(super) fn created_paths<'r>(request: &'r ClientRequest<'_>) -> impl Iterator<Item = &'r str> {
+pub(crate) fn created_paths<'r>(request: &'r ClientRequest<'_>) -> impl Iterator<Item = &'r str> {
     use ClientRequest as R;
     let (single, ops) = match request {
         R::Create(node) | R::Create2(node) | R::CreateContainer(node) | R::CreateTtl(node) => {
@@ -113,7 +113,7 @@ fn is_plain_directory(path: &str, node: &CreateRequest<'_>) -> bool {
 
 impl RequestPermissions<'_> {
     /// `None` is a malformed request, which can cost a write.
-    pub(super) fn check(&self, request: Option<&ClientRequest<'_>>) -> Result<(), AccessDenied> {
+    pub(crate) fn check(&self, request: Option<&ClientRequest<'_>>) -> Result<(), AccessDenied> {
         use ClientRequest as R;
         match request {
             Some(R::Ping | R::CloseSession | R::WhoAmI | R::Sasl(_)) => Ok(()),
@@ -151,7 +151,7 @@ impl RequestPermissions<'_> {
     }
 
     /// For a session whose password everyone can compute. Its end deletes its nodes, so it needs the right to do that.
-    pub(super) fn check_session_end(&self, owned_paths: &[Arc<str>]) -> Result<(), AccessDenied> {
+    pub(crate) fn check_session_end(&self, owned_paths: &[Arc<str>]) -> Result<(), AccessDenied> {
         self.read(None)?;
         owned_paths.iter().try_for_each(|path| self.delete(Some(path)))
     }

@@ -20,23 +20,23 @@ use orana_wire::zookeeper::event::{self, EventKind as WireEvent};
 use orana_wire::zookeeper::frame::{finish_frame, start_frame};
 use orana_wire::zookeeper::response::{frame_prefix, reply_header};
 
-use super::command::ReplyKind;
-use super::missing_directory::UnnoticedDirectories;
-use super::output_budget::{BudgetShare, OutputBudget};
-use super::stats::ResponseSizes;
+use crate::command::ReplyKind;
+use crate::missing_directory::UnnoticedDirectories;
+use crate::output_budget::{BudgetShare, OutputBudget};
+use crate::stats::ResponseSizes;
 
 /// Minimum size of a body that is shared instead of copied.
 const MIN_SHARED_BYTES: usize = 2048;
 /// Larger buffers are freed instead of reused, because a provider registers everything at startup and then idles.
 const MAX_KEPT_BYTES: usize = 16 << 10;
 /// If more bytes are queued for a client, the server stops reading and answering its requests.
-pub(super) const READ_PAUSE_BYTES: usize = 1 << 20;
+pub(crate) const READ_PAUSE_BYTES: usize = 1 << 20;
 
 /// Size of the length in front of each frame.
 const LENGTH_PREFIX_BYTES: usize = 4;
 
 /// A request that waits for earlier requests of the connection.
-pub(super) enum DeferredRequest {
+pub(crate) enum DeferredRequest {
     /// A submitted write.
     Write {
         xid: i32,
@@ -55,14 +55,14 @@ pub(super) enum DeferredRequest {
 }
 
 /// The result of a write.
-pub(super) enum WriteResult {
+pub(crate) enum WriteResult {
     Applied(CommandOutcome),
     Failed(Option<ErrorCode>),
 }
 
 /// Whether and when the connection closes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum CloseState {
+pub(crate) enum CloseState {
     /// The connection stays open.
     Open,
     /// Close when all queued output is sent.
@@ -72,55 +72,55 @@ pub(super) enum CloseState {
 }
 
 /// Encoded bytes to send.
-pub(super) struct OutputChunk {
-    pub(super) bytes: Bytes,
+pub(crate) struct OutputChunk {
+    pub(crate) bytes: Bytes,
     /// Whether other connections or the response cache use the same memory.
-    pub(super) shared: bool,
+    pub(crate) shared: bool,
 }
 
-pub(super) struct ResponseQueue {
+pub(crate) struct ResponseQueue {
     ready: Vec<OutputChunk>,
     tail: BytesMut,
     /// Bytes not yet written to the socket, including those in the socket writer.
-    pub(super) queued_bytes: usize,
+    pub(crate) queued_bytes: usize,
     /// The memory of the output that is not shared. Reported to the output budget.
     own_bytes: usize,
     budget_share: BudgetShare,
-    pub(super) deferred: VecDeque<DeferredRequest>,
+    pub(crate) deferred: VecDeque<DeferredRequest>,
     /// Tag of the first deferred request.
-    pub(super) first_tag: u64,
+    pub(crate) first_tag: u64,
     /// Number of deferred reads.
-    pub(super) deferred_reads: usize,
+    pub(crate) deferred_reads: usize,
     held: Vec<HeldEvent>,
-    pub(super) hold_until: Option<Instant>,
+    pub(crate) hold_until: Option<Instant>,
     last_zxid: i64,
-    pub(super) close_state: CloseState,
+    pub(crate) close_state: CloseState,
     /// Whether the connection task was or will be woken for the current content.
-    pub(super) wakeup_pending: bool,
+    pub(crate) wakeup_pending: bool,
     /// Whether the connection task waits for more than input: for its session, for room for further
     /// requests, or for the last reply before the server stops. The fan-out pool must then wake it.
-    pub(super) task_is_paused: bool,
-    pub(super) max_bytes: usize,
-    pub(super) overflowed: bool,
-    pub(super) identities: ClientIdentities,
+    pub(crate) task_is_paused: bool,
+    pub(crate) max_bytes: usize,
+    pub(crate) overflowed: bool,
+    pub(crate) identities: ClientIdentities,
     /// Sizes of the replies and events since the task last loaded output.
-    pub(super) response_sizes: ResponseSizes,
+    pub(crate) response_sizes: ResponseSizes,
     /// Replies and events since the task last loaded output, and in total.
-    pub(super) sent: u64,
-    pub(super) total_sent: u64,
+    pub(crate) sent: u64,
+    pub(crate) total_sent: u64,
     /// The part of `sent` that reports a failure.
-    pub(super) errors: u64,
+    pub(crate) errors: u64,
     /// When the oldest event in `sent` was caused.
-    pub(super) events_since: Option<Instant>,
+    pub(crate) events_since: Option<Instant>,
     /// Like `events_since`, for the events in `held`.
     held_since: Option<Instant>,
     /// The connection task must continue the queue: a write failed where the state was not accessible, or
     /// the client had to read first.
-    pub(super) needs_advance: bool,
+    pub(crate) needs_advance: bool,
     /// The connection accepts no more requests and closes after the deferred ones are answered.
-    pub(super) close_when_drained: bool,
+    pub(crate) close_when_drained: bool,
     /// Boxed, because few connections ever have any.
-    pub(super) unnoticed_directories: Option<Box<UnnoticedDirectories>>,
+    pub(crate) unnoticed_directories: Option<Box<UnnoticedDirectories>>,
 }
 
 struct HeldEvent {
@@ -129,7 +129,7 @@ struct HeldEvent {
 }
 
 impl ResponseQueue {
-    pub(super) fn new(
+    pub(crate) fn new(
         identities: ClientIdentities,
         max_bytes: usize,
         output_budget: Arc<OutputBudget>,
@@ -165,14 +165,14 @@ impl ResponseQueue {
     }
 
     /// Appends a deferred request and returns its tag.
-    pub(super) fn defer(&mut self, request: DeferredRequest) -> u64 {
+    pub(crate) fn defer(&mut self, request: DeferredRequest) -> u64 {
         self.deferred_reads += usize::from(matches!(request, DeferredRequest::Read { .. }));
         self.deferred.push_back(request);
         self.first_tag + self.deferred.len() as u64 - 1
     }
 
     /// Removes the first deferred request.
-    pub(super) fn pop_deferred(&mut self) -> Option<DeferredRequest> {
+    pub(crate) fn pop_deferred(&mut self) -> Option<DeferredRequest> {
         let request = self.deferred.pop_front()?;
         self.first_tag += 1;
         self.deferred_reads -= usize::from(matches!(request, DeferredRequest::Read { .. }));
@@ -180,7 +180,7 @@ impl ResponseQueue {
     }
 
     /// Stores the result of a write.
-    pub(super) fn resolve(&mut self, tag: u64, with: WriteResult) {
+    pub(crate) fn resolve(&mut self, tag: u64, with: WriteResult) {
         let at = tag.checked_sub(self.first_tag).and_then(|at| usize::try_from(at).ok());
         if let Some(DeferredRequest::Write { result, .. }) = at.and_then(|at| self.deferred.get_mut(at)) {
             *result = Some(with);
@@ -188,12 +188,12 @@ impl ResponseQueue {
     }
 
     /// Queues a reply whose body is encoded by `body`.
-    pub(super) fn reply(&mut self, xid: i32, zxid: i64, body: impl FnOnce(&mut BytesMut)) {
+    pub(crate) fn reply(&mut self, xid: i32, zxid: i64, body: impl FnOnce(&mut BytesMut)) {
         self.reply_code_with(xid, zxid, ErrorCode::Ok, body);
     }
 
     /// Queues a reply with an error code and a body. Only multi requests have a body after an error.
-    pub(super) fn reply_code_with(&mut self, xid: i32, zxid: i64, code: ErrorCode, body: impl FnOnce(&mut BytesMut)) {
+    pub(crate) fn reply_code_with(&mut self, xid: i32, zxid: i64, code: ErrorCode, body: impl FnOnce(&mut BytesMut)) {
         self.release_events_before(zxid);
         self.errors += u64::from(is_failure(code));
         let before = self.tail.len();
@@ -205,12 +205,12 @@ impl ResponseQueue {
     }
 
     /// Queues a reply without a body, or an error.
-    pub(super) fn reply_code(&mut self, xid: i32, zxid: i64, code: ErrorCode) {
+    pub(crate) fn reply_code(&mut self, xid: i32, zxid: i64, code: ErrorCode) {
         self.reply_code_with(xid, zxid, code, |_| {});
     }
 
     /// Queues a reply with a shared body.
-    pub(super) fn reply_shared(&mut self, xid: i32, zxid: i64, body: Bytes) {
+    pub(crate) fn reply_shared(&mut self, xid: i32, zxid: i64, body: Bytes) {
         self.release_events_before(zxid);
         let prefix = frame_prefix(xid, zxid, ErrorCode::Ok.as_i32(), body.len());
         self.tail.extend_from_slice(&prefix);
@@ -228,14 +228,14 @@ impl ResponseQueue {
     }
 
     /// Queues an encoded frame, such as a connect response, or text.
-    pub(super) fn push_frame(&mut self, frame: &[u8]) {
+    pub(crate) fn push_frame(&mut self, frame: &[u8]) {
         self.tail.extend_from_slice(frame);
         self.record_output(frame.len(), 0);
     }
 
     /// Queues a watch event. An event that may be merged is held; any other event is preceded by all held
     /// events.
-    pub(super) fn push_event(&mut self, event: &WatchEvent<'_>) {
+    pub(crate) fn push_event(&mut self, event: &WatchEvent<'_>) {
         if let Some(until) = event.hold_until {
             self.held.push(HeldEvent {
                 path: event.path.into(),
@@ -257,13 +257,13 @@ impl ResponseQueue {
     }
 
     /// Queues an event that `setWatches` generates for a change the client has missed.
-    pub(super) fn push_catch_up_event(&mut self, zxid: Zxid, kind: WatchEventKind, path: &str) {
+    pub(crate) fn push_catch_up_event(&mut self, zxid: Zxid, kind: WatchEventKind, path: &str) {
         self.release_held_events();
         self.write_event(zxid, kind, path);
     }
 
     /// Queues all held events.
-    pub(super) fn release_held_events(&mut self) {
+    pub(crate) fn release_held_events(&mut self) {
         if self.held.is_empty() {
             return;
         }
@@ -277,7 +277,7 @@ impl ResponseQueue {
     /// Returns the zxid for the header of a reply about the node at `path` (`None`: about no node). While
     /// events are held, it stays below their zxids. If the reply reflects a held event, the held events
     /// are queued first.
-    pub(super) fn header_zxid(&mut self, current: Zxid, path: Option<&str>) -> i64 {
+    pub(crate) fn header_zxid(&mut self, current: Zxid, path: Option<&str>) -> i64 {
         let Some(first) = self.held.first() else {
             return current.0;
         };
@@ -322,18 +322,18 @@ impl ResponseQueue {
     }
 
     /// Closes the connection because its queue exceeds the limit.
-    pub(super) fn close_on_overflow(&mut self) {
+    pub(crate) fn close_on_overflow(&mut self) {
         self.overflowed = true;
         self.close_state = CloseState::Now;
     }
 
     /// Whether a reply of this size may be built. A large one must fit into the limit for all clients, too.
-    pub(super) fn has_room_for(&self, bytes: usize) -> bool {
+    pub(crate) fn has_room_for(&self, bytes: usize) -> bool {
         bytes <= self.max_bytes && (bytes <= READ_PAUSE_BYTES || self.budget_share.has_room_for(bytes))
     }
 
     /// Whether the queue has more than [`READ_PAUSE_BYTES`], so that nothing should be added.
-    pub(super) fn is_backlogged(&self) -> bool {
+    pub(crate) fn is_backlogged(&self) -> bool {
         self.queued_bytes > READ_PAUSE_BYTES
     }
 
@@ -353,25 +353,25 @@ impl ResponseQueue {
     }
 
     /// Moves all sendable output to `into`.
-    pub(super) fn drain_output(&mut self, into: &mut VecDeque<OutputChunk>) {
+    pub(crate) fn drain_output(&mut self, into: &mut VecDeque<OutputChunk>) {
         self.close_tail();
         into.extend(self.ready.drain(..));
     }
 
     /// Records that the socket accepted `bytes`, and that this has freed `own` unshared bytes.
-    pub(super) fn mark_written(&mut self, bytes: usize, own: usize) {
+    pub(crate) fn mark_written(&mut self, bytes: usize, own: usize) {
         self.queued_bytes = self.queued_bytes.saturating_sub(bytes);
         self.own_bytes = self.own_bytes.saturating_sub(own);
         self.budget_share.set(self.own_bytes);
     }
 
     /// Returns the queued bytes: unshared and shared.
-    pub(super) fn unread_bytes(&self) -> (usize, usize) {
+    pub(crate) fn unread_bytes(&self) -> (usize, usize) {
         (self.own_bytes, self.queued_bytes.saturating_sub(self.own_bytes))
     }
 
     /// Drops all content when the connection closes.
-    pub(super) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.close(CloseState::Now);
         self.deferred.clear();
         self.ready = Vec::new();
@@ -381,7 +381,7 @@ impl ResponseQueue {
     }
 
     /// Whether sending at most `at_most` bytes is the only pending work.
-    pub(super) fn has_only_output(&self, at_most: usize) -> bool {
+    pub(crate) fn has_only_output(&self, at_most: usize) -> bool {
         self.has_output()
             && self.queued_bytes <= at_most
             && self.close_state == CloseState::Open
@@ -393,16 +393,16 @@ impl ResponseQueue {
     }
 
     /// Whether there is output to send.
-    pub(super) fn has_output(&self) -> bool {
+    pub(crate) fn has_output(&self) -> bool {
         !self.tail.is_empty() || !self.ready.is_empty()
     }
 
-    pub(super) fn close(&mut self, ending: CloseState) {
+    pub(crate) fn close(&mut self, ending: CloseState) {
         self.close_state = self.close_state.max(ending);
     }
 
     /// Closes the connection after the requests that were received so far are answered.
-    pub(super) fn close_when_answered(&mut self) {
+    pub(crate) fn close_when_answered(&mut self) {
         if self.deferred.is_empty() {
             self.close(CloseState::AfterFlush);
         } else {
@@ -410,7 +410,7 @@ impl ResponseQueue {
         }
     }
 
-    pub(super) fn last_zxid(&self) -> i64 {
+    pub(crate) fn last_zxid(&self) -> i64 {
         self.last_zxid
     }
 }

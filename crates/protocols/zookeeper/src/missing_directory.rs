@@ -14,17 +14,17 @@ use orana_member::{PendingWakeups, WatchEvent, WatchEventKind, WatchHandle, Watc
 use orana_state::State;
 use orana_wire::zookeeper::ClientRequest;
 
-use super::client_connection::ClientConnection;
-use super::read::MAX_WATCHES_PER_CONNECTION;
-use super::response_queue::ResponseQueue;
+use crate::client_connection::ClientConnection;
+use crate::read::MAX_WATCHES_PER_CONNECTION;
+use crate::response_queue::ResponseQueue;
 
 /// Other clients follow a failed list with `exists`, which may still be on its way when the directory is created.
 const FOLLOW_UP_TIME: Duration = Duration::from_millis(500);
 
 /// Directories that were created after the client failed to list them, and that it has not asked about since.
-pub(super) struct UnnoticedDirectories {
+pub(crate) struct UnnoticedDirectories {
     paths: HashSet<String>,
-    pub(super) disconnect_at: Instant,
+    pub(crate) disconnect_at: Instant,
 }
 
 /// Schedules a disconnect when a directory that the client could not list is created.
@@ -50,7 +50,7 @@ impl WatchObserver for DirectoryObserver {
 
 impl ClientConnection {
     /// Starts to close the connection if the client has not followed up on a created directory in time.
-    pub(super) fn close_for_unnoticed_directories(&self, queue: &mut ResponseQueue) {
+    pub(crate) fn close_for_unnoticed_directories(&self, queue: &mut ResponseQueue) {
         let unnoticed = &mut queue.unnoticed_directories;
         if let Some(overdue) = unnoticed.take_if(|unnoticed| unnoticed.disconnect_at <= Instant::now()) {
             tracing::debug!(
@@ -64,7 +64,7 @@ impl ClientConnection {
 
     /// Called after a read was answered. Remembers a directory of the registry that the client could not
     /// list and for which it has no watch. `own` holds the watches of the client.
-    pub(super) fn track_missing_directory(
+    pub(crate) fn track_missing_directory(
         &self,
         state: &State,
         own: &WatchHandle,

@@ -10,7 +10,7 @@ use orana_state::{ClientIdentities, ClientIdentity};
 use sha1::{Digest, Sha1};
 
 /// The identity that each connection has from the start: its address.
-pub(super) fn address_identity(address: std::net::IpAddr) -> ClientIdentities {
+pub(crate) fn address_identity(address: std::net::IpAddr) -> ClientIdentities {
     Arc::from([ClientIdentity {
         scheme: "ip".into(),
         id: address.to_canonical().to_string().into(),
@@ -19,7 +19,7 @@ pub(super) fn address_identity(address: std::net::IpAddr) -> ClientIdentities {
 
 /// Returns the identities after an authentication request, or `None` if it fails. A client that proves
 /// `super_digest` becomes superuser.
-pub(super) fn authenticate(
+pub(crate) fn authenticate(
     known: &ClientIdentities,
     scheme: Option<&str>,
     proof: Option<&[u8]>,
@@ -68,7 +68,7 @@ fn digest(proof: &[u8]) -> String {
 }
 
 /// An identity in the form of `whoAmI`: of a digest only the user.
-pub(super) fn identity_parts(identity: &ClientIdentity) -> (&str, &str) {
+pub(crate) fn identity_parts(identity: &ClientIdentity) -> (&str, &str) {
     let id = match &*identity.scheme {
         "digest" => identity.id.split(':').next().unwrap_or_default(),
         _ => &identity.id,

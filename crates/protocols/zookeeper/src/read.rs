@@ -11,45 +11,44 @@ use orana_member::{ClientShare, MemberHandle, WatchHandle, WatchKind};
 use orana_state::acl::AclDecisions;
 use orana_state::system::SYSTEM_PREFIX;
 use orana_state::{ClientIdentity, LeaseId, NodeRef, Permission, State};
-use orana_wire::zookeeper as wire;
 use orana_wire::zookeeper::header::PING_XID;
 use orana_wire::zookeeper::request::PathAndWatch;
 use orana_wire::zookeeper::response::{
     acl_body, children_body, data_body, identities_body, number_body, paths_body, stat_body, token_body,
 };
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, NullableString, multi};
+use orana_wire::zookeeper::{self as wire, ClientRequest, ErrorCode, MultiOp, MultiResult, NullableString, multi};
 
-use super::access::ConnectionPermissions;
-use super::auth::identity_parts;
-use super::command::{self, wire_stat};
-use super::request_permissions::{count_visible, visible_children};
-use super::response_cache::{ResponseCache, ResponseKind};
-use super::response_queue::ResponseQueue;
-use super::watch;
+use crate::access::ConnectionPermissions;
+use crate::auth::identity_parts;
+use crate::command::{self, wire_stat};
+use crate::request_permissions::{count_visible, visible_children};
+use crate::response_cache::{ResponseCache, ResponseKind};
+use crate::response_queue::ResponseQueue;
+use crate::watch;
 
 /// Smaller directories and smaller data are encoded for each request instead of cached.
 const MIN_SHARED_CHILDREN: usize = 8;
 const MIN_SHARED_DATA_BYTES: usize = 2048;
 /// Enough for an admin console that watches four directories of each of 50,000 services.
-pub(super) const MAX_WATCHES_PER_CONNECTION: usize = 250_000;
+pub(crate) const MAX_WATCHES_PER_CONNECTION: usize = 250_000;
 
 /// Everything that a read needs.
-pub(super) struct ReadContext<'a> {
-    pub(super) state: &'a State,
-    pub(super) member: &'a MemberHandle,
-    pub(super) response_cache: &'a ResponseCache,
-    pub(super) watcher: &'a WatchHandle,
-    pub(super) lease: LeaseId,
-    pub(super) identities: &'a [ClientIdentity],
-    pub(super) share: &'a ClientShare,
-    pub(super) permissions: &'a ConnectionPermissions,
+pub(crate) struct ReadContext<'a> {
+    pub(crate) state: &'a State,
+    pub(crate) member: &'a MemberHandle,
+    pub(crate) response_cache: &'a ResponseCache,
+    pub(crate) watcher: &'a WatchHandle,
+    pub(crate) lease: LeaseId,
+    pub(crate) identities: &'a [ClientIdentity],
+    pub(crate) share: &'a ClientShare,
+    pub(crate) permissions: &'a ConnectionPermissions,
     /// Clients close their connection if a reply has more data.
-    pub(super) max_data_bytes: usize,
+    pub(crate) max_data_bytes: usize,
 }
 
 impl ReadContext<'_> {
     /// Answers one read request.
-    pub(super) fn respond(&self, xid: i32, request: &ClientRequest<'_>, queue: &mut ResponseQueue) {
+    pub(crate) fn respond(&self, xid: i32, request: &ClientRequest<'_>, queue: &mut ResponseQueue) {
         match request {
             ClientRequest::Ping => {
                 let zxid = queue.header_zxid(self.state.zxid(), None);
@@ -86,7 +85,7 @@ impl ReadContext<'_> {
         }
     }
 
-    pub(super) fn reject(&self, xid: i32, code: ErrorCode, queue: &mut ResponseQueue) {
+    pub(crate) fn reject(&self, xid: i32, code: ErrorCode, queue: &mut ResponseQueue) {
         let zxid = queue.header_zxid(self.state.zxid(), None);
         queue.reply_code(xid, zxid, code);
     }
@@ -107,7 +106,7 @@ impl ReadContext<'_> {
     }
 
     /// Adds a watch unless the connection has reached its limit.
-    pub(super) fn add_watch(&self, path: &str, kind: WatchKind) -> Result<(), ErrorCode> {
+    pub(crate) fn add_watch(&self, path: &str, kind: WatchKind) -> Result<(), ErrorCode> {
         // Events of the system part are only for the server itself.
         if path.starts_with(SYSTEM_PREFIX) {
             return Err(ErrorCode::BadArguments);

@@ -14,11 +14,11 @@ use orana_wire::zookeeper::record::RecordReader;
 use orana_wire::zookeeper::request::{RequestDecodeError, SYNC_IF_QUORUM_PATH, decode_request};
 use orana_wire::zookeeper::{ClientRequest, ConnectRequest, ErrorCode, OpCode, RequestHeader};
 
-use super::acls;
-use super::client_connection::ClientConnection;
-use super::command::{self, ReplyKind};
-use super::response_queue::{CloseState, DeferredRequest, ResponseQueue};
-use super::session::{self, ConnectDecision, ResumedSession};
+use crate::acls;
+use crate::client_connection::ClientConnection;
+use crate::command::{self, ReplyKind};
+use crate::response_queue::{CloseState, DeferredRequest, ResponseQueue};
+use crate::session::{self, ConnectDecision, ResumedSession};
 
 /// Maximum number of reads that wait for a write. They run while the state is locked.
 const MAX_DEFERRED_READS: usize = 64;
@@ -35,7 +35,7 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A protocol violation after which the connection is closed without a reply.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ProtocolError {
+pub(crate) enum ProtocolError {
     #[error("{0}")]
     Frame(#[from] FrameLengthError),
     #[error("frame of {0} bytes is too short for a request header")]
@@ -54,7 +54,7 @@ struct PendingRead<'b> {
 }
 
 /// Splits a frame into header and record. Returns `None` if it is too short.
-pub(super) fn split_header(frame: &[u8]) -> Option<(RequestHeader, &[u8])> {
+pub(crate) fn split_header(frame: &[u8]) -> Option<(RequestHeader, &[u8])> {
     let mut reader = RecordReader::new(frame);
     let header = reader.read::<RequestHeader>().ok()?;
     Some((header, reader.rest()))
@@ -62,7 +62,7 @@ pub(super) fn split_header(frame: &[u8]) -> Option<(RequestHeader, &[u8])> {
 
 impl ClientConnection {
     /// How many more requests may be accepted now.
-    pub(super) fn request_capacity(&self, queue: &ResponseQueue) -> usize {
+    pub(crate) fn request_capacity(&self, queue: &ResponseQueue) -> usize {
         if queue.close_state != CloseState::Open
             || queue.close_when_drained
             || self.permissions.is_checking()
@@ -87,7 +87,7 @@ impl ClientConnection {
 
     /// Handles the connect request and returns the number of bytes used. No further request may be read
     /// before the session exists.
-    pub(super) fn handle_connect(self: &Arc<Self>, bytes: &[u8], now: Instant) -> Result<usize, ProtocolError> {
+    pub(crate) fn handle_connect(self: &Arc<Self>, bytes: &[u8], now: Instant) -> Result<usize, ProtocolError> {
         let Some((body, used)) = next_frame(bytes, self.adapter.config.transport.max_request_bytes)? else {
             return Ok(0);
         };
@@ -238,7 +238,7 @@ impl ClientConnection {
     }
 
     /// Handles as many complete requests as allowed and returns the number of bytes used.
-    pub(super) fn handle_requests(self: &Arc<Self>, bytes: &[u8], now: Instant) -> Result<usize, ProtocolError> {
+    pub(crate) fn handle_requests(self: &Arc<Self>, bytes: &[u8], now: Instant) -> Result<usize, ProtocolError> {
         let (mut used, mut taken) = (0, 0);
         let mut pending_reads: Vec<PendingRead<'_>> = Vec::new();
         let mut handle_frames = || {
@@ -490,7 +490,7 @@ impl ClientConnection {
     }
 
     /// Keeps a place in the queue for the reply, and returns its tag.
-    pub(super) fn defer_write(&self, xid: i32, reply_kind: ReplyKind, since: Instant) -> u64 {
+    pub(crate) fn defer_write(&self, xid: i32, reply_kind: ReplyKind, since: Instant) -> u64 {
         self.queue.lock().defer(DeferredRequest::Write {
             xid,
             reply_kind,
@@ -499,12 +499,12 @@ impl ClientConnection {
         })
     }
 
-    pub(super) fn log_client_error(&self, what: std::fmt::Arguments<'_>) {
+    pub(crate) fn log_client_error(&self, what: std::fmt::Arguments<'_>) {
         self.adapter.log_client_error(self.peer, what);
     }
 
     /// Answers the deferred requests that are ready.
-    pub(super) fn advance_queue(&self) {
+    pub(crate) fn advance_queue(&self) {
         self.adapter
             .member
             .read(|state| self.process_queue(state, &mut self.queue.lock()));

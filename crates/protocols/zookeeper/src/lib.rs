@@ -13,6 +13,9 @@
 //! (`socket_writer.rs`) has one user at a time: the connection task, or a fan-out thread that writes the
 //! same event to many clients.
 
+// All input of this crate comes from the network, so it must not panic.
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+
 mod access;
 mod acls;
 mod adapter;
@@ -42,5 +45,7 @@ mod subscribers;
 mod watch;
 
 pub use adapter::ZooKeeperAdapter;
-pub(crate) use listener::serve;
-pub(crate) use settings::{FOUR_LETTER_WORDS, FourLetterWords, ZooKeeperSettings};
+pub use listener::serve;
+pub use output_budget::OutputBudget;
+pub use settings::{FOUR_LETTER_WORDS, FourLetterWords, ZooKeeperSettings};
+pub use stats::{LatencyStats, ZooKeeperCounters};

@@ -16,13 +16,13 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::Sleep;
 
-use super::adapter::ZooKeeperAdapter;
-use super::client_connection::ClientConnection;
-use super::four_letter;
-use super::login_progress::LoginProgress;
-use super::request::ProtocolError;
-use super::response_queue::{CloseState, READ_PAUSE_BYTES};
-use super::socket_writer::SocketWriter;
+use crate::adapter::ZooKeeperAdapter;
+use crate::client_connection::ClientConnection;
+use crate::four_letter;
+use crate::login_progress::LoginProgress;
+use crate::request::ProtocolError;
+use crate::response_queue::{CloseState, READ_PAUSE_BYTES};
+use crate::socket_writer::SocketWriter;
 
 /// Maximum bytes per read. There is one read buffer per thread, so idle connections need none.
 const READ_BUFFER_BYTES: usize = 64 * 1024;
@@ -113,7 +113,7 @@ struct ConnectionTask {
 }
 
 /// Serves one client until it disconnects, violates the protocol, or the server stops.
-pub(super) async fn serve(opened: OpenedConnection, adapter: Arc<ZooKeeperAdapter>) {
+pub(crate) async fn serve(opened: OpenedConnection, adapter: Arc<ZooKeeperAdapter>) {
     let accepted = opened.client.accepted;
     let partial_claim = opened.client.claim_received();
     let certificate = opened.stream.certificate_name();

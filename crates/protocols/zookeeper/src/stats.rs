@@ -1,6 +1,7 @@
 //! Counters of the ZooKeeper protocol adapter for the four-letter words and the metrics.
 
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use orana_member::DurationHistogram;
@@ -8,7 +9,7 @@ use orana_member::panic_policy::Mutex;
 
 /// Time from the arrival of a request until its reply is queued.
 #[derive(Debug)]
-pub(crate) struct LatencyStats {
+pub struct LatencyStats {
     min_us: AtomicU64,
     max_us: AtomicU64,
     sum_us: AtomicU64,
@@ -28,7 +29,7 @@ impl Default for LatencyStats {
 }
 
 impl LatencyStats {
-    pub(super) fn record(&self, took: Duration, requests: u64) {
+    pub(crate) fn record(&self, took: Duration, requests: u64) {
         let us = took.as_micros() as u64;
         if us < self.min_us.load(Relaxed) {
             self.min_us.fetch_min(us, Relaxed);
@@ -40,7 +41,7 @@ impl LatencyStats {
         self.count.fetch_add(requests, Relaxed);
     }
 
-    pub(super) fn reset(&self) {
+    pub(crate) fn reset(&self) {
         self.min_us.store(u64::MAX, Relaxed);
         for each in [&self.max_us, &self.sum_us, &self.count] {
             each.store(0, Relaxed);
@@ -48,7 +49,7 @@ impl LatencyStats {
     }
 
     /// Minimum, average and maximum in milliseconds.
-    pub(crate) fn millis(&self) -> (u64, f64, u64) {
+    pub fn millis(&self) -> (u64, f64, u64) {
         let count = self.count.load(Relaxed);
         let average = if count == 0 {
             0.0
@@ -68,9 +69,9 @@ impl LatencyStats {
 /// −1 before the first, as in ZooKeeper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ResponseSizes {
-    pub(super) last: i64,
-    pub(super) min: i64,
-    pub(super) max: i64,
+    pub(crate) last: i64,
+    pub(crate) min: i64,
+    pub(crate) max: i64,
 }
 
 impl Default for ResponseSizes {
@@ -84,7 +85,7 @@ impl Default for ResponseSizes {
 }
 
 impl ResponseSizes {
-    pub(super) fn record(&mut self, size: usize) {
+    pub(crate) fn record(&mut self, size: usize) {
         let size = i64::try_from(size).unwrap_or(i64::MAX);
         self.merge(ResponseSizes {
             last: size,
@@ -94,7 +95,7 @@ impl ResponseSizes {
     }
 
     /// Adds sizes that were recorded after these.
-    pub(super) fn merge(&mut self, later: ResponseSizes) {
+    pub(crate) fn merge(&mut self, later: ResponseSizes) {
         if later == ResponseSizes::default() {
             return;
         }
@@ -110,21 +111,31 @@ impl ResponseSizes {
 
 /// Totals since the start of the server, or since the last `srst`.
 #[derive(Debug, Default)]
-pub(crate) struct ZooKeeperCounters {
-    pub(crate) received: AtomicU64,
-    pub(crate) sent: AtomicU64,
-    pub(crate) latency: LatencyStats,
-    pub(crate) connections_dropped: AtomicU64,
-    pub(crate) malformed: AtomicU64,
-    pub(crate) auth_failed: AtomicU64,
+pub struct ZooKeeperCounters {
+    /// Packets received.
+    pub received: AtomicU64,
+    /// Packets sent.
+    pub sent: AtomicU64,
+    /// The time from a request to its reply.
+    pub latency: LatencyStats,
+    /// Connections that the server has closed.
+    pub connections_dropped: AtomicU64,
+    /// Requests that could not be decoded.
+    pub malformed: AtomicU64,
+    /// Failed logins.
+    pub auth_failed: AtomicU64,
     /// Replies with an error, without the answers that clients expect, such as "no node".
-    pub(crate) errors: AtomicU64,
-    pub(crate) events: AtomicU64,
+    pub errors: AtomicU64,
+    /// Watch events sent.
+    pub events: AtomicU64,
     /// For each write with events to a socket: the age of its oldest event.
-    pub(crate) event_delays: DurationHistogram,
-    pub(crate) events_held: AtomicU64,
-    pub(crate) bytes_received: AtomicU64,
-    pub(crate) bytes_sent: AtomicU64,
+    pub event_delays: DurationHistogram,
+    /// Watch events that the pacing policy has delayed.
+    pub events_held: AtomicU64,
+    /// Bytes received.
+    pub bytes_received: AtomicU64,
+    /// Bytes sent.
+    pub bytes_sent: AtomicU64,
     pub(crate) response_sizes: Mutex<ResponseSizes>,
 }
 

@@ -9,7 +9,7 @@ use bytes::{Bytes, BytesMut};
 use orana_member::panic_policy::Mutex;
 use orana_state::query::NodeRevision;
 
-use super::output_budget::{OutputBudget, SharedResponse};
+use crate::output_budget::{OutputBudget, SharedResponse};
 
 /// Maximum bytes in the cache. A full cache is cleared; frequently used responses return immediately.
 const MAX_CACHE_BYTES: usize = 32 << 20;
@@ -17,13 +17,13 @@ const MAX_CACHE_BYTES: usize = 32 << 20;
 /// Which response about a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(usize)]
-pub(super) enum ResponseKind {
+pub(crate) enum ResponseKind {
     Children = 0,
     ChildrenWithStat = 1,
     Data = 2,
 }
 
-pub(super) struct ResponseCache {
+pub(crate) struct ResponseCache {
     table: Mutex<CacheTable>,
     /// Accounts for dropped responses that clients have not read yet.
     output_budget: Arc<OutputBudget>,
@@ -43,13 +43,13 @@ struct CacheTable {
 }
 
 impl ResponseCache {
-    pub(super) fn new(output_budget: Arc<OutputBudget>) -> ResponseCache {
+    pub(crate) fn new(output_budget: Arc<OutputBudget>) -> ResponseCache {
         let table = Mutex::default();
         ResponseCache { table, output_budget }
     }
 
     /// Returns the response for this version, and encodes it if it is not in the cache.
-    pub(super) fn get(
+    pub(crate) fn get(
         &self,
         path: &str,
         kind: ResponseKind,

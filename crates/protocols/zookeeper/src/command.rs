@@ -8,18 +8,17 @@ use orana_state::{
     AclEntry, CommandAction, CommandEffect, CommandOutcome, LeaseId, NodeLifetime, NodeStat, RejectionReason, WriteOp,
     is_registration_node, path,
 };
-use orana_wire::zookeeper as wire;
 use orana_wire::zookeeper::record::Record;
 use orana_wire::zookeeper::request::{CreateRequest, PathAndVersion, SetDataRequest};
 use orana_wire::zookeeper::response::{number_body, path_body, path_stat_body, stat_body};
-use orana_wire::zookeeper::{ClientRequest, ErrorCode, MultiOp, MultiResult, OpCode, multi};
+use orana_wire::zookeeper::{self as wire, ClientRequest, ErrorCode, MultiOp, MultiResult, OpCode, multi};
 
-use super::error::rejection_code;
-use super::response_queue::ResponseQueue;
+use crate::error::rejection_code;
+use crate::response_queue::ResponseQueue;
 
 /// The format of the reply to a write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum ReplyKind {
+pub(crate) enum ReplyKind {
     /// A connect response for a new session, with or without the `readOnly` byte.
     Session {
         timeout_ms: u32,
@@ -51,7 +50,7 @@ pub(super) enum ReplyKind {
 
 /// Translates a write to an action and the format of its reply. Returns `None` for a read. With
 /// `dubbo_directories`, ephemeral nodes of Dubbo are created with their missing parents.
-pub(super) fn to_action(request: &ClientRequest<'_>, dubbo_directories: bool) -> Option<(CommandAction, ReplyKind)> {
+pub(crate) fn to_action(request: &ClientRequest<'_>, dubbo_directories: bool) -> Option<(CommandAction, ReplyKind)> {
     let single_write = |write: WriteOp, reply_kind: ReplyKind| Some((CommandAction::Write(write), reply_kind));
     let plain_create = |create: &CreateRequest<'_>| {
         let write = create_write(create, CreateMode::Plain);
@@ -263,7 +262,7 @@ fn acl(list: Option<&[wire::Acl<'_>]>) -> Vec<AclEntry> {
 
 /// Queues the reply to an applied write. Replies that open or close a session are handled by the
 /// connection.
-pub(super) fn reply(queue: &mut ResponseQueue, xid: i32, reply_kind: &ReplyKind, outcome: &CommandOutcome) {
+pub(crate) fn reply(queue: &mut ResponseQueue, xid: i32, reply_kind: &ReplyKind, outcome: &CommandOutcome) {
     let zxid = outcome.zxid.0;
     match (&outcome.result, reply_kind) {
         (_, ReplyKind::Code(code)) => queue.reply_code(xid, zxid, *code),
@@ -292,7 +291,7 @@ pub(super) fn reply(queue: &mut ResponseQueue, xid: i32, reply_kind: &ReplyKind,
 }
 
 /// Responds to a `sync`, after all pending events.
-pub(super) fn sync_reply(queue: &mut ResponseQueue, xid: i32, zxid: i64, path: Option<&str>) {
+pub(crate) fn sync_reply(queue: &mut ResponseQueue, xid: i32, zxid: i64, path: Option<&str>) {
     queue.release_held_events();
     match path {
         Some(path) => queue.reply(xid, zxid, |body| path_body(body, path)),
@@ -317,7 +316,7 @@ fn multi_result<'a>(result: &'a Result<CommandEffect, RejectionReason>, op: OpCo
 }
 
 /// Converts a stat to its wire form.
-pub(super) fn wire_stat(stat: &NodeStat) -> wire::Stat {
+pub(crate) fn wire_stat(stat: &NodeStat) -> wire::Stat {
     wire::Stat {
         czxid: stat.czxid.0,
         mzxid: stat.mzxid.0,
@@ -334,7 +333,7 @@ pub(super) fn wire_stat(stat: &NodeStat) -> wire::Stat {
 }
 
 /// Whether ZooKeeper assigns a zxid to malformed requests of this operation.
-pub(super) fn consumes_zxid(op: OpCode) -> bool {
+pub(crate) fn consumes_zxid(op: OpCode) -> bool {
     matches!(
         op,
         OpCode::Create

@@ -6,15 +6,15 @@ use std::time::Duration;
 use orana_transport::admission::ClientListener;
 use tokio::sync::watch;
 
-use super::adapter::ZooKeeperAdapter;
-use super::connection_task;
+use crate::adapter::ZooKeeperAdapter;
+use crate::connection_task;
 
 /// Maximum time for which a stopping member serves clients that make no pause.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Accepts connections until `stopping` becomes true, then lets busy clients finish, and waits up to `timeout` for
 /// all connections to close.
-pub(crate) async fn serve(
+pub async fn serve(
     listener: ClientListener,
     adapter: Arc<ZooKeeperAdapter>,
     stopping: watch::Receiver<bool>,

@@ -5,7 +5,7 @@ use orana_state::RejectionReason;
 use orana_wire::zookeeper::ErrorCode;
 
 /// The error code of a rejected write.
-pub(super) fn rejection_code(rejection: RejectionReason) -> ErrorCode {
+pub(crate) fn rejection_code(rejection: RejectionReason) -> ErrorCode {
     match rejection {
         RejectionReason::NoNode => ErrorCode::NoNode,
         RejectionReason::NodeExists => ErrorCode::NodeExists,
@@ -30,7 +30,7 @@ pub(super) fn rejection_code(rejection: RejectionReason) -> ErrorCode {
 
 /// The error code of a failure. `None` if the outcome is unknown: the connection is closed, so the client
 /// must assume that the write may have happened.
-pub(super) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
+pub(crate) fn failure_code(error: &MemberError) -> Option<ErrorCode> {
     match error {
         // All client versions know this code, and clients that retry do so for it. The write was not
         // executed.
