@@ -45,7 +45,7 @@ use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
 use crate::config::{ServerConfig, TlsMode, memory};
-use crate::protocol::{dubbo, nacos};
+use crate::protocol::nacos;
 
 pub use self::development::has_accounts;
 pub use self::ready_report::ReadyReport;
@@ -295,7 +295,7 @@ fn accept_clients(
         let bound = port.bound;
         let listener = port.listen()?;
         addresses.push(("dubbo", Some(listener.address())));
-        let registry = dubbo::DubboListener::open(listener, connected.dubbo.clone());
+        let registry = orana_protocol_dubbo::DubboListener::open(listener, connected.dubbo.clone());
         let registry = registry.map_err(|source| bound.error(source))?;
         registry.spawn_tasks(tasks, SHUTDOWN_TIMEOUT);
     }
@@ -303,7 +303,8 @@ fn accept_clients(
         let bound = port.bound;
         let listener = port.listen()?;
         addresses.push(("monitor", Some(listener.address())));
-        let monitor = dubbo::rpc_server(&listener, &config.transport).map_err(|source| bound.error(source))?;
+        let monitor =
+            orana_protocol_dubbo::rpc_server(&listener, &config.transport).map_err(|source| bound.error(source))?;
         let access = adapters.access.clone();
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());

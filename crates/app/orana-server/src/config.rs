@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind, SsoSettings};
 use orana_core::Secret;
+use orana_protocol_dubbo::DubboSettings;
 use orana_protocol_zookeeper::{FourLetterWords, ZooKeeperSettings};
 use orana_tls::ClientAuthentication;
 use orana_transport::admission::{TransportSettings, is_loopback};
@@ -27,7 +28,6 @@ use orana_transport::units::format_duration;
 use tracing::level_filters::LevelFilter;
 
 use self::key::SettingField;
-use crate::protocol::dubbo::DubboSettings;
 
 pub use self::error::ServerConfigError;
 pub use self::key::{KEYS, SettingKey};

@@ -2,6 +2,5 @@
 //! those of the catalog. The ZooKeeper and `dubbo://` protocol adapters work on the tree of the member itself.
 
 pub(crate) mod api;
-pub mod dubbo;
 pub(crate) mod eureka;
 pub(crate) mod nacos;

@@ -21,7 +21,6 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
 
 use super::adapters::ConnectedAdapters;
-use crate::protocol::dubbo;
 
 /// Blocks, because it counts all instances and clients.
 pub(super) fn render(
@@ -243,7 +242,7 @@ impl MetricsPage<'_> {
             .gauge("client_unread_bytes", usage.unsent_bytes as u64);
     }
 
-    fn add_dubbo(&mut self, adapter: &dubbo::DubboAdapter) {
+    fn add_dubbo(&mut self, adapter: &orana_protocol_dubbo::DubboAdapter) {
         let counts = &adapter.stats;
         self.about("Open connections to the `dubbo://` registry that have sent a request")
             .gauge("dubbo_connections", adapter.session_count() as u64);

@@ -8,9 +8,9 @@ use orana_wire::dubbo::url::{JavaPackage, UrlList};
 
 /// The argument of `NotifyListener.notify`. Two lists are equal if they have the same interface and URLs.
 #[derive(Debug)]
-pub(super) struct NotifyList {
+pub(crate) struct NotifyList {
     /// The interface, as the name of its node.
-    pub(super) interface_node: Arc<str>,
+    pub(crate) interface_node: Arc<str>,
     urls: Vec<ServiceUrl>,
     /// Number of registered URLs. The URLs behind them are `empty://` URLs.
     registered: usize,
@@ -20,7 +20,7 @@ pub(super) struct NotifyList {
 
 impl NotifyList {
     /// Creates the list from the registered URLs and the `empty://` URLs.
-    pub(super) fn new(service: Arc<str>, registered: Vec<ServiceUrl>, empty: Vec<ServiceUrl>) -> NotifyList {
+    pub(crate) fn new(service: Arc<str>, registered: Vec<ServiceUrl>, empty: Vec<ServiceUrl>) -> NotifyList {
         let count = registered.len();
         let mut urls = registered;
         urls.extend(empty);
@@ -33,17 +33,17 @@ impl NotifyList {
     }
 
     /// All URLs.
-    pub(super) fn urls(&self) -> &[ServiceUrl] {
+    pub(crate) fn urls(&self) -> &[ServiceUrl] {
         &self.urls
     }
 
     /// The registered URLs.
-    pub(super) fn registered(&self) -> &[ServiceUrl] {
+    pub(crate) fn registered(&self) -> &[ServiceUrl] {
         self.urls.get(..self.registered).unwrap_or_default()
     }
 
     /// The list in encoded form, created on first use. `None` if it cannot be encoded.
-    pub(super) fn encoded(&self, package: JavaPackage) -> Option<&EncodedArguments> {
+    pub(crate) fn encoded(&self, package: JavaPackage) -> Option<&EncodedArguments> {
         let [apache, alibaba] = &self.encoded;
         let encoding = match package {
             JavaPackage::Apache => apache,

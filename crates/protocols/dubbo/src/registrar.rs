@@ -13,14 +13,14 @@ use orana_state::{
     NodeLifetime, RejectionReason, State, WriteOp,
 };
 
-use super::layout::RegistrationNode;
+use crate::layout::RegistrationNode;
 
 /// Maximum number of attempts if other clients change the same nodes.
 const MAX_ATTEMPTS: usize = 8;
 
 /// Why a registration failed.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum RegisterError {
+pub(crate) enum RegisterError {
     /// The member did not execute the write.
     #[error("the registry cannot write now: {0}; retry later")]
     Node(#[from] MemberError),
@@ -36,7 +36,7 @@ pub(super) enum RegisterError {
 }
 
 /// Writes registrations for one client address.
-pub(super) struct RegistrationWriter {
+pub(crate) struct RegistrationWriter {
     member: MemberHandle,
     identities: ClientIdentities,
     /// Data of the nodes: the client address, as the ZooKeeper clients of Dubbo store it. Only operators
@@ -46,7 +46,7 @@ pub(super) struct RegistrationWriter {
 
 impl RegistrationWriter {
     /// The writes are charged to `account`, if the client has one.
-    pub(super) fn new(member: MemberHandle, peer: IpAddr, account: Option<&str>) -> RegistrationWriter {
+    pub(crate) fn new(member: MemberHandle, peer: IpAddr, account: Option<&str>) -> RegistrationWriter {
         let address = peer.to_canonical().to_string();
         let identity = |scheme: &str, id: &str| ClientIdentity {
             scheme: scheme.into(),
@@ -64,7 +64,7 @@ impl RegistrationWriter {
     }
 
     /// Grants a new lease.
-    pub(super) async fn grant(&self, period: Duration) -> Result<LeaseId, RegisterError> {
+    pub(crate) async fn grant(&self, period: Duration) -> Result<LeaseId, RegisterError> {
         let period_ms = u32::try_from(period.as_millis()).unwrap_or(u32::MAX);
         let mut secret = [0; 16];
         getrandom::fill(&mut secret).map_err(RegisterError::NoRandomness)?;
@@ -86,13 +86,13 @@ impl RegistrationWriter {
     }
 
     /// Revokes a lease and removes its nodes.
-    pub(super) async fn revoke(&self, lease: LeaseId) -> Result<(), MemberError> {
+    pub(crate) async fn revoke(&self, lease: LeaseId) -> Result<(), MemberError> {
         // A lease that has already ended is no error.
         self.propose(None, CommandAction::Revoke(lease)).await.map(drop)
     }
 
     /// Writes the node of a registration. An ephemeral node belongs to `lease`.
-    pub(super) async fn register(&self, node: &RegistrationNode, lease: Option<LeaseId>) -> Result<(), RegisterError> {
+    pub(crate) async fn register(&self, node: &RegistrationNode, lease: Option<LeaseId>) -> Result<(), RegisterError> {
         let issuer = lease.filter(|_| node.lifetime == NodeLifetime::Ephemeral);
         for _ in 0..MAX_ATTEMPTS {
             let next_write = |state: &State| next_write(state, node, issuer, &self.data);
@@ -110,7 +110,7 @@ impl RegistrationWriter {
     }
 
     /// Removes the node at `path`. A missing node is no error.
-    pub(super) async fn remove(&self, path: &Arc<str>) -> Result<(), RegisterError> {
+    pub(crate) async fn remove(&self, path: &Arc<str>) -> Result<(), RegisterError> {
         if self.member.read(|state| state.node(path).is_none()) {
             return Ok(());
         }

@@ -19,25 +19,25 @@ use orana_state::ServiceDirectory;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::client_session::ClientSession;
-use super::layout::RegistrationNode;
-use super::path_owners::PathOwners;
-use super::publisher::ListPublisher;
-use super::settings::DubboSettings;
-use super::stats::DubboCounters;
+use crate::client_session::ClientSession;
+use crate::layout::RegistrationNode;
+use crate::path_owners::PathOwners;
+use crate::publisher::ListPublisher;
+use crate::settings::DubboSettings;
+use crate::stats::DubboCounters;
 
 /// The Dubbo protocol adapter, one for each listening address.
 pub struct DubboAdapter {
-    pub(super) member: MemberHandle,
-    pub(super) access: Arc<AccessControl>,
-    pub(super) config: Arc<DubboSettings>,
-    pub(crate) stats: DubboCounters,
-    pub(crate) publisher: ListPublisher,
-    pub(super) path_owners: PathOwners,
+    pub(crate) member: MemberHandle,
+    pub(crate) access: Arc<AccessControl>,
+    pub(crate) config: Arc<DubboSettings>,
+    pub stats: DubboCounters,
+    pub publisher: ListPublisher,
+    pub(crate) path_owners: PathOwners,
     stopping: watch::Sender<bool>,
     sessions: Mutex<HashMap<u64, Arc<ClientSession>, ahash::RandomState>>,
     /// The ids of session and subscription, by the interface that the subscription names.
-    pub(super) subscribed_sessions: Mutex<SubscriberIndex<Arc<str>, (u64, u64)>>,
+    pub(crate) subscribed_sessions: Mutex<SubscriberIndex<Arc<str>, (u64, u64)>>,
     /// One task for each session.
     tasks: Mutex<JoinSet<()>>,
     /// Limits log lines about clients, by address.
@@ -65,12 +65,12 @@ impl DubboAdapter {
     }
 
     /// Returns a new unique id.
-    pub(super) fn next_id(&self) -> u64 {
+    pub(crate) fn next_id(&self) -> u64 {
         self.id_counter.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Returns another session that has registered the node at `path`, with its registration.
-    pub(super) fn other_owner(&self, path: &str) -> Option<(Arc<ClientSession>, RegistrationNode)> {
+    pub(crate) fn other_owner(&self, path: &str) -> Option<(Arc<ClientSession>, RegistrationNode)> {
         self.path_owners.owners(path).into_iter().find_map(|number| {
             let other = self.sessions.lock().get(&number).cloned()?;
             let node = other.registration(path)?;
@@ -79,7 +79,7 @@ impl DubboAdapter {
     }
 
     /// Returns the session of a connection. The first request creates it.
-    pub(super) fn session(self: &Arc<Self>, connection: &CallerConnection, caller: &Caller) -> Arc<ClientSession> {
+    pub(crate) fn session(self: &Arc<Self>, connection: &CallerConnection, caller: &Caller) -> Arc<ClientSession> {
         let mut sessions = self.sessions.lock();
         let number = connection.id();
         if let Some(known) = sessions.get(&number) {
@@ -101,7 +101,7 @@ impl DubboAdapter {
             let closed = async {
                 tokio::select! {
                     _ = connection.closed() => {}
-                    () = super::access::account_changed(&caller) => connection.close(),
+                    () = crate::access::account_changed(&caller) => connection.close(),
                 }
                 connection.is_unresponsive()
             };
@@ -112,7 +112,7 @@ impl DubboAdapter {
     }
 
     /// Ends all sessions but keeps their registrations: the applications reconnect after a restart.
-    pub(super) async fn close(&self, timeout: Duration) {
+    pub(crate) async fn close(&self, timeout: Duration) {
         self.stopping.send_replace(true);
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         let all = async { while tasks.join_next().await.is_some() {} };
@@ -121,22 +121,22 @@ impl DubboAdapter {
         }
     }
 
-    pub(super) fn remove_session(&self, number: u64) {
+    pub(crate) fn remove_session(&self, number: u64) {
         self.sessions.lock().remove(&number);
     }
 
-    pub(super) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         *self.stopping.borrow()
     }
 
     /// Returns when the server stops.
-    pub(super) async fn stopped(&self) {
+    pub(crate) async fn stopped(&self) {
         // `self` owns the sender, so this cannot fail.
         let _ = self.stopping.subscribe().wait_for(|stop| *stop).await;
     }
 
     /// Logs an error of a client, rate-limited per client address and in total.
-    pub(super) fn log_client_error(&self, peer: std::net::SocketAddr, what: std::fmt::Arguments<'_>) {
+    pub(crate) fn log_client_error(&self, peer: std::net::SocketAddr, what: std::fmt::Arguments<'_>) {
         let admitted = self.log_throttle.lock().admit(peer.ip(), Instant::now());
         if let Some(withheld) = admitted {
             tracing::warn!(%peer, withheld, "{what}");
@@ -155,7 +155,7 @@ impl DubboAdapter {
     }
 
     /// Number of open sessions.
-    pub(crate) fn session_count(&self) -> usize {
+    pub fn session_count(&self) -> usize {
         self.sessions.lock().len()
     }
 }
@@ -178,7 +178,7 @@ impl SubscriberSource for DubboAdapter {
                     // A provider subscribes only to the rules of its interface.
                     let providers = categories.iter().find(|category| ***category == *"providers");
                     let category = providers.or(categories.first()).map_or("", |category| category);
-                    let path = super::layout::category_path(query.interface(), category);
+                    let path = crate::layout::category_path(query.interface(), category);
                     let revision = subscription.is_delivering().then_some(0);
                     (SubscriptionTarget::Node(Arc::from(&*path)), revision)
                 });

@@ -4,15 +4,15 @@
 
 use orana_core::RpcError;
 
-use super::layout::InvalidRegistration;
-use super::query::InvalidQuery;
-use super::registrar::RegisterError;
+use crate::layout::InvalidRegistration;
+use crate::query::InvalidQuery;
+use crate::registrar::RegisterError;
 
 /// The request is valid but cannot be executed now.
 const FAILED: &str = "java.lang.IllegalStateException";
 
 /// The request is invalid.
-pub(super) fn illegal_argument(message: impl ToString) -> RpcError {
+pub(crate) fn illegal_argument(message: impl ToString) -> RpcError {
     RpcError::java_exception("java.lang.IllegalArgumentException", message.to_string())
 }
 
@@ -35,21 +35,21 @@ impl From<RegisterError> for RpcError {
 }
 
 /// A limit of the connection is reached.
-pub(super) fn limit_reached(what: &str, setting: &str, limit: usize) -> RpcError {
+pub(crate) fn limit_reached(what: &str, setting: &str, limit: usize) -> RpcError {
     let message = format!("this connection has reached the limit of {limit} {what} (server setting `{setting}`)");
     RpcError::java_exception(FAILED, message)
 }
 
-pub(super) fn over_share(error: orana_member::ShareExceeded) -> RpcError {
+pub(crate) fn over_share(error: orana_member::ShareExceeded) -> RpcError {
     RpcError::java_exception(FAILED, error.to_string())
 }
 
 /// The member was removed from its cluster.
-pub(super) fn serves_no_clients(removal: &str) -> RpcError {
+pub(crate) fn serves_no_clients(removal: &str) -> RpcError {
     RpcError::java_exception(FAILED, format!("this server accepts no clients: {removal}"))
 }
 
 /// The connection is closing, or the server stops.
-pub(super) fn connection_closed() -> RpcError {
+pub(crate) fn connection_closed() -> RpcError {
     RpcError::java_exception(FAILED, "the connection is closing; connect again")
 }

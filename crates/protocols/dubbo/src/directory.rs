@@ -9,11 +9,11 @@ use orana_member::MemberHandle;
 use orana_state::query::NodeRevision;
 use orana_state::{Permission, State};
 
-use super::layout;
+use crate::layout;
 
 /// The content of a directory at the last read.
 #[derive(Debug, Default)]
-pub(super) struct CategoryDirectory {
+pub(crate) struct CategoryDirectory {
     /// `None` if the directory did not exist.
     stamp: Option<NodeRevision>,
     /// URLs by node name; `None` for names that are no URLs.
@@ -28,7 +28,7 @@ enum DirectoryScan {
 
 impl CategoryDirectory {
     /// Updates the content. Returns whether it has changed.
-    pub(super) fn refresh(&mut self, member: &MemberHandle, pool: &UrlPool, path: &str) -> bool {
+    pub(crate) fn refresh(&mut self, member: &MemberHandle, pool: &UrlPool, path: &str) -> bool {
         // Parse the names after the state lock is released.
         match member.read(|state| self.scan(state, path)) {
             DirectoryScan::Same => false,
@@ -49,7 +49,7 @@ impl CategoryDirectory {
     }
 
     /// The URLs, ordered by node name.
-    pub(super) fn urls(&self) -> impl Iterator<Item = &ServiceUrl> {
+    pub(crate) fn urls(&self) -> impl Iterator<Item = &ServiceUrl> {
         self.entries.values().flatten()
     }
 

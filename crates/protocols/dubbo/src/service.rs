@@ -14,16 +14,16 @@ use orana_transport::admission::RequestPermit;
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage, UrlList};
 use orana_wire::hessian::Value;
 
-use super::adapter::DubboAdapter;
-use super::notifier::RemoteListener;
-use super::query::SubscriptionQuery;
-use super::{access, exception};
+use crate::adapter::DubboAdapter;
+use crate::notifier::RemoteListener;
+use crate::query::SubscriptionQuery;
+use crate::{access, exception};
 
 /// Index of the listener argument of `subscribe` and `unsubscribe`.
 const LISTENER_ARGUMENT: usize = 1;
 
 /// The registry service under one of its names.
-pub(super) struct RegistryService {
+pub(crate) struct RegistryService {
     definition: ServiceDefinition,
     package: JavaPackage,
     adapter: Arc<DubboAdapter>,
@@ -33,7 +33,7 @@ pub(super) struct RegistryService {
 const METHODS: [&str; 5] = ["register", "unregister", "subscribe", "unsubscribe", "lookup"];
 
 impl RegistryService {
-    pub(super) fn new(adapter: Arc<DubboAdapter>, package: JavaPackage) -> RegistryService {
+    pub(crate) fn new(adapter: Arc<DubboAdapter>, package: JavaPackage) -> RegistryService {
         let url = package.url_class();
         let listener = package.notify_listener();
         // The changes of one connection take effect in the order of its requests.
@@ -57,7 +57,7 @@ impl RegistryService {
     }
 
     /// The URL under which the service is exported.
-    pub(super) fn url(&self, port: u16) -> ServiceUrl {
+    pub(crate) fn url(&self, port: u16) -> ServiceUrl {
         let interface = self.package.registry_service();
         ServiceUrl::builder("dubbo", "127.0.0.1")
             .port(port)

@@ -9,16 +9,16 @@ use orana_member::panic_policy::Mutex;
 
 /// Ids of the sessions that registered a path, latest last.
 #[derive(Default)]
-pub(super) struct PathOwners(Mutex<HashMap<Arc<str>, Vec<u64>>>);
+pub(crate) struct PathOwners(Mutex<HashMap<Arc<str>, Vec<u64>>>);
 
 impl PathOwners {
     /// Adds a session.
-    pub(super) fn insert(&self, path: &Arc<str>, number: u64) {
+    pub(crate) fn insert(&self, path: &Arc<str>, number: u64) {
         self.0.lock().entry(path.clone()).or_default().push(number);
     }
 
     /// Removes a session.
-    pub(super) fn remove(&self, path: &str, number: u64) {
+    pub(crate) fn remove(&self, path: &str, number: u64) {
         let mut holders = self.0.lock();
         if let Some(numbers) = holders.get_mut(path) {
             numbers.retain(|known| *known != number);
@@ -29,7 +29,7 @@ impl PathOwners {
     }
 
     /// Returns the sessions, latest first.
-    pub(super) fn owners(&self, path: &str) -> Vec<u64> {
+    pub(crate) fn owners(&self, path: &str) -> Vec<u64> {
         let numbers = self.0.lock().get(path).cloned().unwrap_or_default();
         numbers.into_iter().rev().collect()
     }

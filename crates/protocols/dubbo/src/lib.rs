@@ -12,6 +12,9 @@
 //! clients of both protocols see each other. `orana-rpc` handles frames, size limits and callbacks. This
 //! protocol has no passwords; a client certificate can be a user (`access.rs`).
 
+// All input of this crate comes from the network, so it must not panic.
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+
 mod access;
 mod adapter;
 mod client_session;
@@ -33,5 +36,7 @@ mod subscription;
 mod tests;
 
 pub use adapter::DubboAdapter;
-pub(crate) use listener::{DubboListener, rpc_server};
-pub(crate) use settings::DubboSettings;
+pub use listener::{DubboListener, rpc_server};
+pub use publisher::ListPublisher;
+pub use settings::DubboSettings;
+pub use stats::DubboCounters;

@@ -8,23 +8,23 @@ use orana_core::{ServiceUrl, percent};
 use orana_state::NodeLifetime;
 
 /// Root of all registrations.
-pub(super) use orana_core::registry::tree::DEFAULT_ROOT as ROOT;
+pub(crate) use orana_core::registry::tree::DEFAULT_ROOT as ROOT;
 
 /// Maximum length of a URL in bytes. A provider of an interface with 60 methods needs about 1,000.
-pub(super) const MAX_URL_BYTES: usize = 64 * 1024;
+pub(crate) const MAX_URL_BYTES: usize = 64 * 1024;
 
 /// The node of a registered URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct RegistrationNode {
+pub(crate) struct RegistrationNode {
     /// Path of the node.
-    pub(super) path: Arc<str>,
+    pub(crate) path: Arc<str>,
     /// Ephemeral if the node is removed with its connection.
-    pub(super) lifetime: NodeLifetime,
+    pub(crate) lifetime: NodeLifetime,
 }
 
 /// Why a URL cannot be registered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum InvalidRegistration {
+pub(crate) enum InvalidRegistration {
     #[error("the url has no interface")]
     NoInterface,
     #[error("interface `*` is only valid in a subscription, not in a registration")]
@@ -39,7 +39,7 @@ pub(super) enum InvalidRegistration {
 
 impl RegistrationNode {
     /// Returns the node for `url`.
-    pub(super) fn from_url(url: &ServiceUrl) -> Result<RegistrationNode, InvalidRegistration> {
+    pub(crate) fn from_url(url: &ServiceUrl) -> Result<RegistrationNode, InvalidRegistration> {
         let interface = url.interface().filter(|interface| !interface.is_empty());
         let interface = match interface.ok_or(InvalidRegistration::NoInterface)? {
             "*" => return Err(InvalidRegistration::EveryInterface),
@@ -65,12 +65,12 @@ impl RegistrationNode {
 }
 
 /// Path of the directory of one category.
-pub(super) fn category_path(interface: &str, category: &str) -> String {
+pub(crate) fn category_path(interface: &str, category: &str) -> String {
     tree::category_path(ROOT, interface, category)
 }
 
 /// Whether a category is a valid node name without escaping.
-pub(super) fn is_directory_name(name: &str) -> bool {
+pub(crate) fn is_directory_name(name: &str) -> bool {
     tree::is_node_name(name) && name.len() <= 256 && !name.contains('/') && !name.contains(char::is_control)
 }
 

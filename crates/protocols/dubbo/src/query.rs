@@ -10,18 +10,18 @@ use std::sync::Arc;
 use orana_core::registry::{EMPTY_PROTOCOL, selected_categories};
 use orana_core::{ServiceSelector, ServiceUrl};
 
-use super::layout;
+use crate::layout;
 
 /// Interfaces of the registry itself. Registry clients look up the members of the registry with them. An
 /// `empty://` URL would make these clients drop the registry.
-pub(super) const REGISTRY_SERVICES: [&str; 2] = [
+pub(crate) const REGISTRY_SERVICES: [&str; 2] = [
     "org.apache.dubbo.registry.RegistryService",
     "com.alibaba.dubbo.registry.RegistryService",
 ];
 
 /// A query of the registry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct SubscriptionQuery {
+pub(crate) struct SubscriptionQuery {
     /// A subscriber URL reduced to the parameters that affect matching.
     url: ServiceUrl,
     interface: Arc<str>,
@@ -30,7 +30,7 @@ pub(super) struct SubscriptionQuery {
 
 /// Why a query is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum InvalidQuery {
+pub(crate) enum InvalidQuery {
     #[error("the subscriber url has no interface")]
     NoInterface,
     #[error("category `{0}` matches no valid category name")]
@@ -39,7 +39,7 @@ pub(super) enum InvalidQuery {
 
 impl SubscriptionQuery {
     /// Takes the query from a `consumer://`, `provider://` or `admin://` URL.
-    pub(super) fn from_url(subscriber: &ServiceUrl) -> Result<SubscriptionQuery, InvalidQuery> {
+    pub(crate) fn from_url(subscriber: &ServiceUrl) -> Result<SubscriptionQuery, InvalidQuery> {
         let interface = subscriber.interface().filter(|interface| !interface.is_empty());
         let interface = interface.ok_or(InvalidQuery::NoInterface)?;
         let wanted = subscriber.parameter("category").unwrap_or_default();
@@ -59,7 +59,7 @@ impl SubscriptionQuery {
     }
 
     /// The same query for one interface.
-    pub(super) fn for_interface(&self, interface: &str) -> SubscriptionQuery {
+    pub(crate) fn for_interface(&self, interface: &str) -> SubscriptionQuery {
         SubscriptionQuery {
             url: self.url.edit().path(interface).set("interface", interface).build(),
             interface: interface.into(),
@@ -68,27 +68,27 @@ impl SubscriptionQuery {
     }
 
     /// Whether the query covers all interfaces.
-    pub(super) fn is_wildcard(&self) -> bool {
+    pub(crate) fn is_wildcard(&self) -> bool {
         &*self.interface == ServiceSelector::ANY
     }
 
     /// The services that the query asks for.
-    pub(super) fn selector(&self) -> Option<ServiceSelector> {
+    pub(crate) fn selector(&self) -> Option<ServiceSelector> {
         self.url.service_key().map(ServiceSelector::new)
     }
 
     /// The interface.
-    pub(super) fn interface(&self) -> &Arc<str> {
+    pub(crate) fn interface(&self) -> &Arc<str> {
         &self.interface
     }
 
     /// The categories of the query, without duplicates.
-    pub(super) fn categories(&self) -> &[Arc<str>] {
+    pub(crate) fn categories(&self) -> &[Arc<str>] {
         &self.categories
     }
 
     /// Returns the matching URLs of `registered`.
-    pub(super) fn matching<'a>(
+    pub(crate) fn matching<'a>(
         &self,
         registered: impl Iterator<Item = &'a ServiceUrl>,
     ) -> impl Iterator<Item = &'a ServiceUrl> {
@@ -97,7 +97,7 @@ impl SubscriptionQuery {
 
     /// The `empty://` URL for a category without matches. `None` for the interfaces of the registry
     /// itself.
-    pub(super) fn empty_url(&self, category: &str) -> Option<ServiceUrl> {
+    pub(crate) fn empty_url(&self, category: &str) -> Option<ServiceUrl> {
         let applies = !REGISTRY_SERVICES.contains(&&*self.interface);
         applies.then(|| {
             self.url

@@ -18,17 +18,17 @@ use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, PendingWakeups, WatchEvent, WatchHandle, WatchKind, WatchObserver};
 use tokio::sync::Notify;
 
-use super::directory::CategoryDirectory;
-use super::layout;
-use super::notify_list::NotifyList;
-use super::query::SubscriptionQuery;
-use super::subscription::ClientSubscription;
+use crate::directory::CategoryDirectory;
+use crate::layout;
+use crate::notify_list::NotifyList;
+use crate::query::SubscriptionQuery;
+use crate::subscription::ClientSubscription;
 
 /// Time for which changes are collected before results are updated.
 const COALESCE_DELAY: Duration = Duration::from_millis(20);
 
 /// All queries of the protocol adapter.
-pub(crate) struct ListPublisher {
+pub struct ListPublisher {
     member: MemberHandle,
     pool: UrlPool,
     changes: Arc<ChangedPaths>,
@@ -89,7 +89,7 @@ impl WatchObserver for ChangedPaths {
 
 impl ListPublisher {
     /// Creates a publisher without queries.
-    pub(super) fn new(member: MemberHandle) -> ListPublisher {
+    pub(crate) fn new(member: MemberHandle) -> ListPublisher {
         let changes = Arc::new(ChangedPaths::default());
         let watcher = member.register_observer(changes.clone());
         ListPublisher {
@@ -102,7 +102,7 @@ impl ListPublisher {
     }
 
     /// Delivers the current result to the subscription, and a new one after each change.
-    pub(super) fn subscribe(&self, query: &SubscriptionQuery, subscription: &Arc<ClientSubscription>) {
+    pub(crate) fn subscribe(&self, query: &SubscriptionQuery, subscription: &Arc<ClientSubscription>) {
         if query.is_wildcard() {
             let wildcard = WildcardSubscriber {
                 query: query.clone(),
@@ -124,7 +124,7 @@ impl ListPublisher {
     }
 
     /// Removes a subscription.
-    pub(super) fn unsubscribe(&self, query: &SubscriptionQuery, number: u64) {
+    pub(crate) fn unsubscribe(&self, query: &SubscriptionQuery, number: u64) {
         let mut table = self.table.lock();
         if !query.is_wildcard() {
             return self.detach(&mut table, query, number);
@@ -141,7 +141,7 @@ impl ListPublisher {
     }
 
     /// Returns the current result of a query without subscribing.
-    pub(super) fn lookup(&self, query: &SubscriptionQuery) -> Vec<Arc<NotifyList>> {
+    pub(crate) fn lookup(&self, query: &SubscriptionQuery) -> Vec<Arc<NotifyList>> {
         let services = if query.is_wildcard() {
             self.services()
         } else {
@@ -159,7 +159,7 @@ impl ListPublisher {
     }
 
     /// Updates results after changes. Runs forever.
-    pub(super) async fn run(&self) {
+    pub(crate) async fn run(&self) {
         loop {
             self.changes.wakeup.notified().await;
             tokio::time::sleep(COALESCE_DELAY).await;
@@ -191,7 +191,7 @@ impl ListPublisher {
     }
 
     /// Number of distinct queries.
-    pub(crate) fn query_count(&self) -> usize {
+    pub fn query_count(&self) -> usize {
         let table = self.table.lock();
         let interfaces = table.interfaces.values();
         interfaces.map(|interface| interface.queries.lock().results.len()).sum()

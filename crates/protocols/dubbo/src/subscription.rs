@@ -10,11 +10,11 @@ use orana_member::Reservation;
 use orana_member::panic_policy::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::notify_list::NotifyList;
-use super::query::SubscriptionQuery;
+use crate::notify_list::NotifyList;
+use crate::query::SubscriptionQuery;
 
 /// The subscriber (Dubbo's `NotifyListener`).
-pub(super) trait NotifyListener: Send + Sync {
+pub(crate) trait NotifyListener: Send + Sync {
     /// Delivers a list and returns when the subscriber has accepted it.
     fn notify<'a>(&'a self, list: &'a NotifyList) -> BoxFuture<'a, Result<(), RpcError>>;
 
@@ -23,11 +23,11 @@ pub(super) trait NotifyListener: Send + Sync {
 }
 
 /// A subscription of one connection.
-pub(super) struct ClientSubscription {
+pub(crate) struct ClientSubscription {
     /// Unique within the protocol adapter.
-    pub(super) id: u64,
-    pub(super) query: SubscriptionQuery,
-    pub(super) listener: Box<dyn NotifyListener>,
+    pub(crate) id: u64,
+    pub(crate) query: SubscriptionQuery,
+    pub(crate) listener: Box<dyn NotifyListener>,
     pending: Mutex<PendingLists>,
     /// The subscription has ended.
     ended: AtomicBool,
@@ -50,18 +50,18 @@ struct PendingLists {
 
 /// The subscriptions of a connection with pending lists. Each one is in the queue at most once.
 #[derive(Default)]
-pub(super) struct DeliveryQueue {
+pub(crate) struct DeliveryQueue {
     due: Mutex<Vec<Arc<ClientSubscription>>>,
     wakeup: Notify,
 }
 
 impl ClientSubscription {
-    pub(super) fn is_delivering(&self) -> bool {
+    pub(crate) fn is_delivering(&self) -> bool {
         self.pending.lock().delivering
     }
 
     /// Creates a subscription without pending lists.
-    pub(super) fn new(
+    pub(crate) fn new(
         number: u64,
         query: SubscriptionQuery,
         listener: Box<dyn NotifyListener>,
@@ -81,7 +81,7 @@ impl ClientSubscription {
     }
 
     /// Queues a list and replaces an older pending list of the same interface.
-    pub(super) fn enqueue(self: &Arc<Self>, list: &Arc<NotifyList>) {
+    pub(crate) fn enqueue(self: &Arc<Self>, list: &Arc<NotifyList>) {
         let mut pending = self.pending.lock();
         // Only the interfaces of the registry itself produce a list without URLs. Dubbo 2.7 fails on an
         // empty list, so delivery would be retried forever, and the application would wait for it.
@@ -105,7 +105,7 @@ impl ClientSubscription {
     }
 
     /// Takes the next pending list. `None` ends the delivery task.
-    pub(super) fn next_list(&self) -> Option<Arc<NotifyList>> {
+    pub(crate) fn next_list(&self) -> Option<Arc<NotifyList>> {
         let mut pending = self.pending.lock();
         let next = if self.ended.load(Ordering::Acquire) {
             None
@@ -117,12 +117,12 @@ impl ClientSubscription {
     }
 
     /// When the oldest list since the previous call was queued.
-    pub(super) fn take_queue_time(&self) -> Option<Instant> {
+    pub(crate) fn take_queue_time(&self) -> Option<Instant> {
         self.pending.lock().since.take()
     }
 
     /// Queues an undelivered list again, unless a newer one is pending.
-    pub(super) fn requeue(&self, list: Arc<NotifyList>) {
+    pub(crate) fn requeue(&self, list: Arc<NotifyList>) {
         self.pending
             .lock()
             .due
@@ -131,23 +131,23 @@ impl ClientSubscription {
     }
 
     /// The interface was removed. If it returns, it counts as new.
-    pub(super) fn forget_interface(&self, service: &str) {
+    pub(crate) fn forget_interface(&self, service: &str) {
         self.pending.lock().known_interfaces.remove(service);
     }
 
     /// Records a delivery.
-    pub(super) fn mark_notified(&self) {
+    pub(crate) fn mark_notified(&self) {
         self.notified_tx.send_replace(true);
     }
 
     /// Returns after the first delivery.
-    pub(super) async fn notified(&self) {
+    pub(crate) async fn notified(&self) {
         // `self` owns the sender, so this cannot fail.
         let _ = self.notified_tx.subscribe().wait_for(|notified| *notified).await;
     }
 
     /// Ends the subscription and drops its pending lists.
-    pub(super) fn end(&self) {
+    pub(crate) fn end(&self) {
         self.ended.store(true, Ordering::Release);
         self.pending.lock().due.clear();
     }
@@ -160,7 +160,7 @@ impl DeliveryQueue {
     }
 
     /// Takes all subscriptions with pending lists. Waits until there is at least one.
-    pub(super) async fn next_batch(&self) -> Vec<Arc<ClientSubscription>> {
+    pub(crate) async fn next_batch(&self) -> Vec<Arc<ClientSubscription>> {
         loop {
             let due = std::mem::take(&mut *self.due.lock());
             if !due.is_empty() {

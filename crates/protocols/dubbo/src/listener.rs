@@ -11,11 +11,11 @@ use orana_transport::admission::{ClientListener, RpcSupervisor, TransportSetting
 use orana_wire::dubbo::url::JavaPackage;
 use tokio::sync::watch;
 
-use super::adapter::DubboAdapter;
-use super::service::RegistryService;
+use crate::adapter::DubboAdapter;
+use crate::service::RegistryService;
 
 /// The port with its services.
-pub(crate) struct DubboListener {
+pub struct DubboListener {
     listener: ClientListener,
     server: RpcServer,
     exported: Vec<ExportGuard>,
@@ -23,7 +23,7 @@ pub(crate) struct DubboListener {
 }
 
 /// The server for the connections of a port with `dubbo://`.
-pub(crate) fn rpc_server(listener: &ClientListener, config: &TransportSettings) -> io::Result<RpcServer> {
+pub fn rpc_server(listener: &ClientListener, config: &TransportSettings) -> io::Result<RpcServer> {
     let mut options = ServerOptions::default();
     options.max_queued_bytes = config.max_out_queue_bytes;
     // Dubbo clients send heartbeats only once a minute.
@@ -33,7 +33,7 @@ pub(crate) fn rpc_server(listener: &ClientListener, config: &TransportSettings) 
 
 impl DubboListener {
     /// Exports the registry service.
-    pub(crate) fn open(listener: ClientListener, adapter: Arc<DubboAdapter>) -> io::Result<DubboListener> {
+    pub fn open(listener: ClientListener, adapter: Arc<DubboAdapter>) -> io::Result<DubboListener> {
         let server = rpc_server(&listener, &adapter.config.transport)?;
         let mut exported = Vec::new();
         for package in JavaPackage::ALL {
@@ -51,7 +51,7 @@ impl DubboListener {
     }
 
     /// Serves until `tasks` stops, then closes all connections within about `timeout`.
-    pub(crate) fn spawn_tasks(self, tasks: &Supervisor, timeout: Duration) {
+    pub fn spawn_tasks(self, tasks: &Supervisor, timeout: Duration) {
         let adapter = self.adapter.clone();
         tasks.spawn_critical("dubbo-publisher", async move { adapter.publisher.run().await });
         tasks.spawn_graceful("dubbo-listener", self.run(tasks.stopping(), timeout));

@@ -8,9 +8,9 @@ use orana_core::{Backoff, BoxFuture, Invocation, Invoker, RpcError, RpcErrorCode
 use orana_rpc::dubbo::Callback;
 use orana_wire::dubbo::url::JavaPackage;
 
-use super::client_session::ClientSession;
-use super::notify_list::NotifyList;
-use super::subscription::{ClientSubscription, NotifyListener};
+use crate::client_session::ClientSession;
+use crate::notify_list::NotifyList;
+use crate::subscription::{ClientSubscription, NotifyListener};
 
 /// Time in which the subscriber must accept a list.
 const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -19,14 +19,14 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// A `NotifyListener` in the client process, called back over its connection.
-pub(super) struct RemoteListener {
+pub(crate) struct RemoteListener {
     callback: Callback,
     package: JavaPackage,
     notify: Arc<ServiceMethod>,
 }
 
 impl RemoteListener {
-    pub(super) fn new(callback: Callback, package: JavaPackage) -> RemoteListener {
+    pub(crate) fn new(callback: Callback, package: JavaPackage) -> RemoteListener {
         let service = ServiceKey::new(callback.interface(), None, None);
         RemoteListener {
             notify: Arc::new(ServiceMethod::new(Arc::new(service), "notify", "Ljava/util/List;")),
@@ -54,7 +54,7 @@ impl NotifyListener for RemoteListener {
 }
 
 /// Delivers all pending lists. Returns when none is left or the connection has closed.
-pub(super) async fn deliver(session: Arc<ClientSession>, subscription: Arc<ClientSubscription>) {
+pub(crate) async fn deliver(session: Arc<ClientSession>, subscription: Arc<ClientSubscription>) {
     let stats = &session.adapter.stats;
     let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
     let mut queued_at = None;

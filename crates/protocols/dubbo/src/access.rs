@@ -9,14 +9,14 @@ use orana_core::{RpcError, ServiceUrl};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeLifetime, path};
 
-use super::exception;
-use super::layout::{self, RegistrationNode};
-use super::query::{REGISTRY_SERVICES, SubscriptionQuery};
+use crate::exception;
+use crate::layout::{self, RegistrationNode};
+use crate::query::{REGISTRY_SERVICES, SubscriptionQuery};
 
 const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks a call of the registry service before its URL is read.
-pub(super) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> {
+pub(crate) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> {
     let role = if is_write(method) { Role::Client } else { Role::Reader };
     caller
         .require(role, method, "RegistryService")
@@ -29,7 +29,7 @@ pub(super) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> 
 }
 
 /// Checks the places that the URL of a call names.
-pub(super) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Result<(), RpcError> {
+pub(crate) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Result<(), RpcError> {
     if method == "unsubscribe" || (caller.writes_everywhere() && !caller.is_guest()) {
         return Ok(());
     }
@@ -63,7 +63,7 @@ pub(super) fn check_url(caller: &Caller, method: &str, url: &ServiceUrl) -> Resu
 }
 
 /// Completes when the account of the caller has changed; never for an anonymous one.
-pub(super) async fn account_changed(caller: &Caller) {
+pub(crate) async fn account_changed(caller: &Caller) {
     if caller.account().is_none() {
         return std::future::pending().await;
     }

@@ -22,12 +22,12 @@ use orana_member::{ClientShare, LeaseDeadline, LeaseHolder, PendingWakeups, Trac
 use orana_state::{LeaseId, NodeLifetime};
 use tokio::sync::{Notify, RwLock, Semaphore};
 
-use super::adapter::DubboAdapter;
-use super::layout::RegistrationNode;
-use super::query::SubscriptionQuery;
-use super::registrar::{RegisterError, RegistrationWriter};
-use super::subscription::{ClientSubscription, DeliveryQueue, NotifyListener};
-use super::{exception, notifier};
+use crate::adapter::DubboAdapter;
+use crate::layout::RegistrationNode;
+use crate::query::SubscriptionQuery;
+use crate::registrar::{RegisterError, RegistrationWriter};
+use crate::subscription::{ClientSubscription, DeliveryQueue, NotifyListener};
+use crate::{exception, notifier};
 
 /// Maximum time for the first delivery before `subscribe` returns. Clients wait 10 s for the reply.
 const FIRST_NOTIFY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -37,13 +37,13 @@ const MAX_CONCURRENT_NOTIFIES: usize = 32;
 const REGISTER_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The session of one connection.
-pub(super) struct ClientSession {
+pub(crate) struct ClientSession {
     weak_self: Weak<ClientSession>,
     /// Unique within the protocol adapter.
-    pub(super) id: u64,
-    pub(super) peer: SocketAddr,
-    pub(super) connected_at: Timestamp,
-    pub(super) adapter: Arc<DubboAdapter>,
+    pub(crate) id: u64,
+    pub(crate) peer: SocketAddr,
+    pub(crate) connected_at: Timestamp,
+    pub(crate) adapter: Arc<DubboAdapter>,
     registrar: RegistrationWriter,
     /// Not locked while the member's state is read, because the thread that applies commands also locks
     /// it.
@@ -51,9 +51,9 @@ pub(super) struct ClientSession {
     /// Shared locks cover the time from checking that a URL is still registered until its node is
     /// written. `unregister` takes the exclusive lock, so no removed URL is written afterwards.
     write_lock: RwLock<()>,
-    pub(super) deliveries: Arc<DeliveryQueue>,
+    pub(crate) deliveries: Arc<DeliveryQueue>,
     /// Limits concurrent deliveries.
-    pub(super) notify_permits: Semaphore,
+    pub(crate) notify_permits: Semaphore,
     lease_lost: AtomicBool,
     /// The application must continue at another member.
     must_move: AtomicBool,
@@ -79,7 +79,7 @@ struct ConnectionLease {
 
 impl ClientSession {
     /// The lease and the subscriptions of the client.
-    pub(super) fn subscriptions(&self) -> (Option<LeaseId>, Vec<Arc<ClientSubscription>>) {
+    pub(crate) fn subscriptions(&self) -> (Option<LeaseId>, Vec<Arc<ClientSubscription>>) {
         let state = self.state.lock();
         (
             state.lease.as_ref().map(|lease| lease.id),
@@ -87,7 +87,7 @@ impl ClientSession {
         )
     }
 
-    pub(super) fn new(
+    pub(crate) fn new(
         adapter: Arc<DubboAdapter>,
         number: u64,
         peer: SocketAddr,
@@ -113,7 +113,7 @@ impl ClientSession {
     }
 
     /// Registers a URL until it is unregistered or the session ends.
-    pub(super) async fn register(&self, url: &ServiceUrl) -> Result<(), RpcError> {
+    pub(crate) async fn register(&self, url: &ServiceUrl) -> Result<(), RpcError> {
         let node = RegistrationNode::from_url(url)?;
         let limit = self.adapter.config.max_registrations;
         let fresh = {
@@ -147,14 +147,14 @@ impl ClientSession {
     }
 
     /// Unregisters a URL. An unknown URL is no error.
-    pub(super) async fn unregister(&self, url: &ServiceUrl) -> Result<(), RpcError> {
+    pub(crate) async fn unregister(&self, url: &ServiceUrl) -> Result<(), RpcError> {
         let node = RegistrationNode::from_url(url)?;
         Ok(self.remove_registration(&node.path).await?)
     }
 
     /// Delivers all matching URLs to the subscriber, now and after each change. Returns after the first
     /// delivery.
-    pub(super) async fn subscribe(
+    pub(crate) async fn subscribe(
         &self,
         url: &ServiceUrl,
         id: i32,
@@ -206,7 +206,7 @@ impl ClientSession {
     }
 
     /// Removes a subscription.
-    pub(super) async fn unsubscribe(&self, url: &ServiceUrl, id: i32) -> Result<(), RpcError> {
+    pub(crate) async fn unsubscribe(&self, url: &ServiceUrl, id: i32) -> Result<(), RpcError> {
         let key = (url.full_text(), id);
         let subscription = self.state.lock().subscriptions.remove(&key);
         if let Some(subscription) = subscription {
@@ -223,7 +223,7 @@ impl ClientSession {
 
     /// Runs the session until `closed` completes, with true if the client has stopped sending heartbeats. `was_heard`
     /// says whether the client has sent anything since the previous call.
-    pub(super) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
+    pub(crate) async fn run(self: Arc<Self>, closed: impl Future<Output = bool>, was_heard: impl Fn() -> bool) {
         let (mut is_unresponsive, mut last_contact_at) = (false, Instant::now());
         let mut notifiers = tokio::task::JoinSet::new();
         let mut tick = tokio::time::interval(self.adapter.config.transport.dubbo_session_timeout / 20);
@@ -376,7 +376,7 @@ impl ClientSession {
     }
 
     /// The registration of this session at `path`.
-    pub(super) fn registration(&self, path: &str) -> Option<RegistrationNode> {
+    pub(crate) fn registration(&self, path: &str) -> Option<RegistrationNode> {
         self.state.lock().registered.get(path).cloned()
     }
 
