@@ -13,6 +13,7 @@ use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
+use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_zookeeper::ZooKeeperAdapter;
 use orana_tls::TlsIdentity;
 use orana_transport::admission::{Admission, PortKind, is_loopback};
@@ -24,7 +25,6 @@ use super::http_port::HttpPort;
 use super::{metrics, status};
 use crate::config::{ServerConfig, TlsMode};
 use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
-use crate::protocol::eureka::{self, EurekaAdapter};
 use crate::protocol::nacos::{self, NacosAdapter, NacosFeatures};
 use crate::scheduled_backup::BackupScheduler;
 
@@ -121,7 +121,7 @@ impl Adapters {
             traffic: connected.http_traffic.api.clone(),
             translators: CopyTranslators {
                 nacos: nacos::imported_registration,
-                eureka: eureka::imported_registration,
+                eureka: orana_protocol_eureka::imported_registration,
             },
             stopping: tasks.stopping(),
         });

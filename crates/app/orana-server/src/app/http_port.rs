@@ -12,7 +12,7 @@ use orana_transport::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard
 use tokio::sync::watch;
 
 use crate::config::{ServerConfig, TlsMode};
-use crate::protocol::{api, eureka, nacos};
+use crate::protocol::{api, nacos};
 
 /// An open port.
 pub(super) struct HttpPort {
@@ -40,8 +40,8 @@ impl HttpPort {
         };
         let protocols = match protocol_kind {
             ProtocolKind::Nacos if !has_console => vec![&nacos::PROTOCOL],
-            ProtocolKind::Eureka => vec![&eureka::PROTOCOL],
-            _ => vec![&nacos::PROTOCOL, &eureka::PROTOCOL, &api::PROTOCOL],
+            ProtocolKind::Eureka => vec![&orana_protocol_eureka::PROTOCOL],
+            _ => vec![&nacos::PROTOCOL, &orana_protocol_eureka::PROTOCOL, &api::PROTOCOL],
         };
         let prefix = match protocol_kind {
             ProtocolKind::Http => PathPrefix(config.http_prefix.as_str().into()),

@@ -5,11 +5,11 @@ use std::borrow::Cow;
 use axum::http::Method;
 use orana_core::percent;
 
-use super::error::EurekaError;
+use crate::error::EurekaError;
 
 /// What a client wants, with the names in the path of its request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum EurekaRequest {
+pub(crate) enum EurekaRequest {
     ListApplications,
     ListChanges,
     GetApplication(String),
@@ -30,15 +30,15 @@ pub(super) enum EurekaRequest {
 
 /// Identifies an instance.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct InstanceName {
+pub(crate) struct InstanceName {
     /// The application in upper case.
-    pub(super) app: String,
-    pub(super) id: String,
+    pub(crate) app: String,
+    pub(crate) id: String,
 }
 
 impl EurekaRequest {
     /// The application, unless the request concerns all of them.
-    pub(super) fn application(&self) -> Option<&str> {
+    pub(crate) fn application(&self) -> Option<&str> {
         use EurekaRequest::{
             Cancel, DeleteStatus, GetApplication, GetInstance, Register, Renew, SetMetadata, SetStatus,
         };
@@ -51,7 +51,7 @@ impl EurekaRequest {
     }
 
     /// Reads the method and the path, which is still percent-encoded.
-    pub(super) fn parse(method: &Method, path: &str) -> Result<EurekaRequest, EurekaError> {
+    pub(crate) fn parse(method: &Method, path: &str) -> Result<EurekaRequest, EurekaError> {
         let path = path.strip_prefix("/eureka/").ok_or(EurekaError::NotFound)?;
         let path = path.strip_prefix("v2/").unwrap_or(path);
         let segments: Result<Vec<_>, _> = path.trim_end_matches('/').split('/').map(decode).collect();

@@ -7,7 +7,7 @@ use orana_wire::eureka::InstanceStatus;
 ///
 /// Eureka also lets an earlier `UP` or `OUT_OF_SERVICE` win over `reported`. That keeps an application out of service
 /// for good if its readiness check reported so during startup, so the earlier status plays no part here.
-pub(super) fn effective_status(reported: InstanceStatus, overridden: Option<InstanceStatus>) -> InstanceStatus {
+pub(crate) fn effective_status(reported: InstanceStatus, overridden: Option<InstanceStatus>) -> InstanceStatus {
     match reported {
         InstanceStatus::Up | InstanceStatus::OutOfService => overridden.unwrap_or(reported),
         InstanceStatus::Down | InstanceStatus::Starting | InstanceStatus::Unknown => reported,

@@ -9,9 +9,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use futures_util::{StreamExt, stream};
 use orana_wire::eureka::{ReplicatedOperation, ReplicationAction, ReplicationResult};
 
-use super::error::EurekaError;
-use super::registrar::{EurekaRegistrar, Renewal, RenewalResult};
-use super::request::InstanceName;
+use crate::error::EurekaError;
+use crate::registrar::{EurekaRegistrar, Renewal, RenewalResult};
+use crate::request::InstanceName;
 
 /// Operations that wait for a quorum at the same time. Java's servers wait 0.2 s for the answer to 250.
 const MAX_CONCURRENT_OPERATIONS: usize = 250;
@@ -20,7 +20,7 @@ const MAX_RETURNED_INSTANCES: usize = 32;
 
 /// Applies the operations of a batch. Those of one instance follow one another, because a cancellation must
 /// not overtake its registration. The results have the order of the batch.
-pub(super) async fn apply_batch(
+pub(crate) async fn apply_batch(
     registrar: &EurekaRegistrar<'_>,
     operations: Vec<ReplicatedOperation>,
 ) -> Vec<ReplicationResult> {

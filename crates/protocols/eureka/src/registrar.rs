@@ -18,21 +18,21 @@ use orana_state::setting::{InstanceKey, StatusOverride};
 use orana_state::{ClientProtocol, InstanceRecord, LeaseId, RegistrationOwner, ServiceDirectory, State, path};
 use orana_wire::eureka::{InstanceInfo, InstanceStatus, MetadataEntries};
 
-use super::error::EurekaError;
-use super::instance_record::{
+use crate::error::EurekaError;
+use crate::instance_record::{
     RecordTimes, directory_of, from_record, lay_status_over, registration_key, to_eureka_status, to_override_status,
     to_record,
 };
-use super::request::InstanceName;
-use super::status_rules::effective_status;
+use crate::request::InstanceName;
+use crate::status_rules::effective_status;
 
 /// Maximum length of the names of applications and instances.
 const MAX_NAME_CHARS: usize = 1000;
 
 /// Changes the registrations for one client.
-pub(super) struct EurekaRegistrar<'r> {
-    pub(super) catalog: &'r Catalog,
-    pub(super) caller: &'r Caller,
+pub(crate) struct EurekaRegistrar<'r> {
+    pub(crate) catalog: &'r Catalog,
+    pub(crate) caller: &'r Caller,
 }
 
 /// A registration in the state.
@@ -47,17 +47,17 @@ struct StoredInstance {
 
 /// What a client or another server sends with a renewal.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Renewal {
+pub(crate) struct Renewal {
     /// [`InstanceInfo::last_dirty`] of the client.
-    pub(super) last_dirty: Option<u64>,
-    pub(super) overridden_status: Option<InstanceStatus>,
+    pub(crate) last_dirty: Option<u64>,
+    pub(crate) overridden_status: Option<InstanceStatus>,
     /// Whether another server passes it on.
-    pub(super) is_replicated: bool,
+    pub(crate) is_replicated: bool,
 }
 
 /// The answer to a renewal.
 #[derive(Debug, PartialEq)]
-pub(super) enum RenewalResult {
+pub(crate) enum RenewalResult {
     Renewed,
     /// The other server has an older state of the instance than this one.
     Newer(Box<InstanceInfo>),
@@ -101,7 +101,7 @@ impl StoredInstance {
 
 impl EurekaRegistrar<'_> {
     /// Registers an instance, or replaces its registration.
-    pub(super) async fn register(&self, mut instance: InstanceInfo) -> Result<(), EurekaError> {
+    pub(crate) async fn register(&self, mut instance: InstanceInfo) -> Result<(), EurekaError> {
         check_name("app", &instance.app)?;
         check_name("instanceId", &instance.instance_id)?;
         if instance.last_dirty == 0 {
@@ -139,7 +139,7 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Renews the lease of an instance. A client registers again after [`EurekaError::NotFound`].
-    pub(super) async fn renew(&self, name: &InstanceName, renewal: Renewal) -> Result<RenewalResult, EurekaError> {
+    pub(crate) async fn renew(&self, name: &InstanceName, renewal: Renewal) -> Result<RenewalResult, EurekaError> {
         let member = self.catalog.member();
         member.check_renewals()?;
         let mut stored = self.require(name).await?;
@@ -187,7 +187,7 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Removes an instance, and with it the status that was set.
-    pub(super) async fn cancel(&self, name: &InstanceName) -> Result<(), EurekaError> {
+    pub(crate) async fn cancel(&self, name: &InstanceName) -> Result<(), EurekaError> {
         let directories = match self.require(name).await {
             Err(EurekaError::NotFound) => self.possible_directories(name),
             stored => BTreeSet::from([stored?.directory]),
@@ -223,7 +223,7 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Sets the status for all clients, whatever the application reports.
-    pub(super) async fn set_status(
+    pub(crate) async fn set_status(
         &self,
         name: &InstanceName,
         status: InstanceStatus,
@@ -242,7 +242,7 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Gives up a status that was set. Until the application registers again, `status` takes its place.
-    pub(super) async fn delete_status(
+    pub(crate) async fn delete_status(
         &self,
         name: &InstanceName,
         status: Option<InstanceStatus>,
@@ -264,14 +264,14 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Adds metadata to an instance, or replaces them. As in Eureka, they last until its client registers again.
-    pub(super) async fn set_metadata(&self, name: &InstanceName, entries: MetadataEntries) -> Result<(), EurekaError> {
+    pub(crate) async fn set_metadata(&self, name: &InstanceName, entries: MetadataEntries) -> Result<(), EurekaError> {
         let mut stored = self.require(name).await?;
         stored.instance.metadata.extend(entries);
         self.store(&stored.directory, stored.instance).await.map(drop)
     }
 
     /// An instance that was registered through Eureka, also if it is drained.
-    pub(super) fn instance(&self, name: &InstanceName) -> Result<Option<InstanceInfo>, EurekaError> {
+    pub(crate) fn instance(&self, name: &InstanceName) -> Result<Option<InstanceInfo>, EurekaError> {
         Ok(self.find(name)?.map(|mut stored| {
             lay_status_over(
                 &mut stored.instance,
@@ -284,7 +284,7 @@ impl EurekaRegistrar<'_> {
     }
 
     /// Sets a status, or gives it up. With a `holder`, it ends with the registration that has this id.
-    pub(super) async fn write_status(
+    pub(crate) async fn write_status(
         &self,
         directory: &ServiceDirectory,
         instance: &InstanceKey,

@@ -17,14 +17,14 @@ use orana_wire::eureka::{
     DocumentFormat, InstanceInfo, InstanceStatus, decode_registration, decode_replication, encode_replication_results,
 };
 
-use super::application_list::{Application, ApplicationEntry, as_text};
-use super::client_options::ClientOptions;
-use super::error::EurekaError;
-use super::instance_record::{directory_of, to_eureka_status};
-use super::list_cache::ListKey;
-use super::registrar::{EurekaRegistrar, Renewal, RenewalResult};
-use super::request::{EurekaRequest, InstanceName};
-use super::{EurekaAdapter, replication};
+use crate::application_list::{Application, ApplicationEntry, as_text};
+use crate::client_options::ClientOptions;
+use crate::error::EurekaError;
+use crate::instance_record::{directory_of, to_eureka_status};
+use crate::list_cache::ListKey;
+use crate::registrar::{EurekaRegistrar, Renewal, RenewalResult};
+use crate::request::{EurekaRequest, InstanceName};
+use crate::{EurekaAdapter, replication};
 
 /// Maximum size of a registration.
 const MAX_INSTANCE_BYTES: usize = 1 << 20;
@@ -35,7 +35,7 @@ const ALL_APPLICATIONS: &str = "/services";
 
 type HandlerResult = Result<Response, EurekaError>;
 
-pub(super) struct RequestHandler<'r> {
+pub(crate) struct RequestHandler<'r> {
     adapter: &'r EurekaAdapter,
     caller: &'r Caller,
     head: &'r Parts,
@@ -44,7 +44,7 @@ pub(super) struct RequestHandler<'r> {
 }
 
 impl<'r> RequestHandler<'r> {
-    pub(super) fn new(adapter: &'r EurekaAdapter, caller: &'r Caller, head: &'r Parts) -> RequestHandler<'r> {
+    pub(crate) fn new(adapter: &'r EurekaAdapter, caller: &'r Caller, head: &'r Parts) -> RequestHandler<'r> {
         RequestHandler {
             adapter,
             caller,
@@ -57,7 +57,7 @@ impl<'r> RequestHandler<'r> {
         }
     }
 
-    pub(super) async fn respond(&self, request: EurekaRequest, body: Body) -> HandlerResult {
+    pub(crate) async fn respond(&self, request: EurekaRequest, body: Body) -> HandlerResult {
         if self.is_limited() {
             match &request {
                 // Its handler checks the names in the body.

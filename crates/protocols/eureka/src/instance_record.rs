@@ -13,21 +13,21 @@ use orana_wire::eureka::{
 use orana_wire::spring::ManagementMetadata;
 use serde::Deserialize;
 
-use super::status_rules::effective_status;
+use crate::status_rules::effective_status;
 
 /// The secure port that Spring's clients send if they have none.
 const UNUSED_SECURE_PORT: u16 = 443;
 
 /// The time of a registration and of its last change.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct RecordTimes {
-    pub(super) registered_at: Timestamp,
-    pub(super) changed_at: Timestamp,
+pub(crate) struct RecordTimes {
+    pub(crate) registered_at: Timestamp,
+    pub(crate) changed_at: Timestamp,
 }
 
 /// The directory of an instance. Eureka knows the name of an application only in capitals. Spring Cloud sends
 /// its true spelling as the virtual address.
-pub(super) fn directory_of(instance: &InstanceInfo) -> ServiceDirectory {
+pub(crate) fn directory_of(instance: &InstanceInfo) -> ServiceDirectory {
     let mut names = instance.vip_address.iter().flat_map(|names| names.split(','));
     match names.find(|name| name.to_uppercase() == instance.app) {
         Some(spelled) => application_directory(spelled),
@@ -35,7 +35,7 @@ pub(super) fn directory_of(instance: &InstanceInfo) -> ServiceDirectory {
     }
 }
 
-pub(super) fn registration_key(directory: &ServiceDirectory, id: &str) -> RegistrationKey {
+pub(crate) fn registration_key(directory: &ServiceDirectory, id: &str) -> RegistrationKey {
     RegistrationKey {
         namespace: directory.namespace.clone(),
         directory: directory.path.clone(),
@@ -46,7 +46,7 @@ pub(super) fn registration_key(directory: &ServiceDirectory, id: &str) -> Regist
 }
 
 /// The registration of an instance in another server, as a copy that its own one replaces.
-pub(crate) fn imported_registration(instance: &InstanceInfo, lease: LeaseId) -> NewRegistration {
+pub fn imported_registration(instance: &InstanceInfo, lease: LeaseId) -> NewRegistration {
     let (kind, record) = to_record(instance);
     NewRegistration {
         key: RegistrationKey {
@@ -60,7 +60,7 @@ pub(crate) fn imported_registration(instance: &InstanceInfo, lease: LeaseId) -> 
 }
 
 /// The stored form of an instance that a Eureka client registers.
-pub(super) fn to_record(instance: &InstanceInfo) -> (InstanceKind, InstanceRecord) {
+pub(crate) fn to_record(instance: &InstanceInfo) -> (InstanceKind, InstanceRecord) {
     let tls_port = instance.secure_port.enabled.then_some(instance.secure_port.number);
     let port = match tls_port {
         Some(tls_port) if !instance.port.enabled => tls_port,
@@ -105,7 +105,7 @@ fn is_dubbo_port(instance: &InstanceInfo, port: u16) -> bool {
 }
 
 /// The instance that a Eureka client has registered. `None` if a newer version has stored it.
-pub(super) fn from_record(app: &str, id: &str, record: InstanceRecord, times: RecordTimes) -> Option<InstanceInfo> {
+pub(crate) fn from_record(app: &str, id: &str, record: InstanceRecord, times: RecordTimes) -> Option<InstanceInfo> {
     let mut instance = decode_instance(record.details?.as_bytes()).ok()?;
     app.clone_into(&mut instance.app);
     id.clone_into(&mut instance.instance_id);
@@ -115,14 +115,14 @@ pub(super) fn from_record(app: &str, id: &str, record: InstanceRecord, times: Re
 }
 
 /// The time between two renewals, as the client has named it.
-pub(crate) fn renewal_interval(record: &InstanceRecord) -> Option<std::time::Duration> {
+pub fn renewal_interval(record: &InstanceRecord) -> Option<std::time::Duration> {
     let instance = decode_instance(record.details.as_ref()?.as_bytes()).ok()?;
     let seconds = Some(instance.lease.renewal_interval).filter(|seconds| *seconds > 0)?;
     Some(std::time::Duration::from_secs(seconds))
 }
 
 /// An instance as Eureka clients see it. `service` is the name that callers look up.
-pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> InstanceInfo {
+pub(crate) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> InstanceInfo {
     let registration = entry.registration;
     let id = registration.id();
     let record = entry.record();
@@ -163,7 +163,7 @@ pub(super) fn to_listed(app: &str, service: &str, entry: &ListedEntry<'_>) -> In
 }
 
 /// Applies the status that an operator has set through any protocol.
-pub(super) fn lay_status_over(instance: &mut InstanceInfo, overridden: Option<InstanceStatus>) {
+pub(crate) fn lay_status_over(instance: &mut InstanceInfo, overridden: Option<InstanceStatus>) {
     instance.status = effective_status(instance.status, overridden);
     instance.overridden_status = overridden.unwrap_or_default();
 }
@@ -210,7 +210,7 @@ fn health_url(scheme: &str, record: &InstanceRecord) -> String {
     format!("{scheme}://{address}{}", management.health_path())
 }
 
-pub(super) fn to_eureka_status(status: OverrideStatus) -> InstanceStatus {
+pub(crate) fn to_eureka_status(status: OverrideStatus) -> InstanceStatus {
     match status {
         OverrideStatus::Up => InstanceStatus::Up,
         OverrideStatus::OutOfService => InstanceStatus::OutOfService,
@@ -220,7 +220,7 @@ pub(super) fn to_eureka_status(status: OverrideStatus) -> InstanceStatus {
     }
 }
 
-pub(super) fn to_override_status(status: InstanceStatus) -> OverrideStatus {
+pub(crate) fn to_override_status(status: InstanceStatus) -> OverrideStatus {
     match status {
         InstanceStatus::Up => OverrideStatus::Up,
         InstanceStatus::OutOfService => OverrideStatus::OutOfService,

@@ -8,8 +8,8 @@ use axum::response::{IntoResponse, Response};
 use orana_transport::gzip;
 use orana_wire::eureka::{DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus};
 
-use super::application_list::DocumentStyle;
-use super::error::EurekaError;
+use crate::application_list::DocumentStyle;
+use crate::error::EurekaError;
 
 /// The client wants short documents.
 const EUREKA_ACCEPT: HeaderName = HeaderName::from_static("x-eureka-accept");
@@ -17,16 +17,16 @@ const EUREKA_ACCEPT: HeaderName = HeaderName::from_static("x-eureka-accept");
 const REPLICATION: HeaderName = HeaderName::from_static("x-netflix-discovery-replication");
 
 /// What a client accepts and sends besides the path and the body.
-pub(super) struct ClientOptions {
-    pub(super) style: DocumentStyle,
-    pub(super) accepts_gzip: bool,
-    pub(super) sends: DocumentFormat,
-    pub(super) is_replicated: bool,
-    pub(super) parameters: Vec<(String, String)>,
+pub(crate) struct ClientOptions {
+    pub(crate) style: DocumentStyle,
+    pub(crate) accepts_gzip: bool,
+    pub(crate) sends: DocumentFormat,
+    pub(crate) is_replicated: bool,
+    pub(crate) parameters: Vec<(String, String)>,
 }
 
 impl ClientOptions {
-    pub(super) fn new(head: &Parts) -> ClientOptions {
+    pub(crate) fn new(head: &Parts) -> ClientOptions {
         let contains = |name, word: &str| {
             let mut values = head
                 .headers
@@ -61,11 +61,11 @@ impl ClientOptions {
     }
 
     /// A response with a document in the format of the client.
-    pub(super) fn document(&self, body: impl Into<Body>) -> Response {
+    pub(crate) fn document(&self, body: impl Into<Body>) -> Response {
         ([(header::CONTENT_TYPE, self.style.format.content_type())], body.into()).into_response()
     }
 
-    pub(super) fn instance(&self, instance: &InstanceInfo) -> Response {
+    pub(crate) fn instance(&self, instance: &InstanceInfo) -> Response {
         self.document(self.style.format.instance(instance, self.style.detail))
     }
 
@@ -76,7 +76,7 @@ impl ClientOptions {
             .map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn status(&self, name: &str) -> Result<Option<InstanceStatus>, EurekaError> {
+    pub(crate) fn status(&self, name: &str) -> Result<Option<InstanceStatus>, EurekaError> {
         let read = |value| {
             InstanceStatus::from_name(value).ok_or_else(|| {
                 let expected = "expected UP, DOWN, STARTING, OUT_OF_SERVICE or UNKNOWN";
@@ -89,7 +89,7 @@ impl ClientOptions {
             .transpose()
     }
 
-    pub(super) fn last_dirty(&self) -> Result<Option<u64>, EurekaError> {
+    pub(crate) fn last_dirty(&self) -> Result<Option<u64>, EurekaError> {
         let read = |value: &str| value.parse().ok();
         match self.parameter("lastDirtyTimestamp").map(|value| (value, read(value))) {
             None | Some(("" | "null", _)) => Ok(None),

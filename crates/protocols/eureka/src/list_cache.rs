@@ -16,8 +16,8 @@ use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, PushPacer, TopicPace, wall_time};
 use orana_transport::gzip::compress;
 
-use super::application_list::{ApplicationList, DocumentStyle, sees_all};
-use super::error::EurekaError;
+use crate::application_list::{ApplicationList, DocumentStyle, sees_all};
+use crate::error::EurekaError;
 
 /// Answers that took less are never reused after a change, so that clients read what they have written.
 const MIN_REUSED_COST: Duration = Duration::from_millis(5);
@@ -30,14 +30,14 @@ static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
 /// Which list, and how it is encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct ListKey {
-    pub(super) only_changes: bool,
-    pub(super) style: DocumentStyle,
-    pub(super) is_compressed: bool,
+pub(crate) struct ListKey {
+    pub(crate) only_changes: bool,
+    pub(crate) style: DocumentStyle,
+    pub(crate) is_compressed: bool,
 }
 
 /// The lists.
-pub(super) struct ListCache {
+pub(crate) struct ListCache {
     catalog: Arc<Catalog>,
     list: Arc<tokio::sync::Mutex<ApplicationList>>,
     encoded: Mutex<HashMap<ListKey, Arc<EncodedSlot>, RandomState>>,
@@ -60,10 +60,10 @@ struct EncodedList {
 }
 
 /// An answer.
-pub(super) struct ListDocument {
-    pub(super) bytes: Bytes,
+pub(crate) struct ListDocument {
+    pub(crate) bytes: Bytes,
     /// It contains all changes up to this revision.
-    pub(super) revision: i64,
+    pub(crate) revision: i64,
 }
 
 impl EncodedList {
@@ -87,7 +87,7 @@ fn pace_after(cost: Duration, pacer: &PushPacer, now: Instant) -> TopicPace {
 }
 
 impl ListCache {
-    pub(super) fn new(catalog: Arc<Catalog>) -> ListCache {
+    pub(crate) fn new(catalog: Arc<Catalog>) -> ListCache {
         ListCache {
             catalog,
             list: Arc::default(),
@@ -97,7 +97,7 @@ impl ListCache {
     }
 
     /// The list with all changes up to this call.
-    pub(super) async fn current(&self) -> Result<ApplicationList, EurekaError> {
+    pub(crate) async fn current(&self) -> Result<ApplicationList, EurekaError> {
         *self.last_used.lock() = Instant::now();
         let mut list = self.list.clone().lock_owned().await;
         if list.is_current(&self.catalog) {
@@ -111,7 +111,7 @@ impl ListCache {
     }
 
     /// A whole list.
-    pub(super) async fn encoded(&self, key: ListKey) -> Result<ListDocument, EurekaError> {
+    pub(crate) async fn encoded(&self, key: ListKey) -> Result<ListDocument, EurekaError> {
         *self.last_used.lock() = Instant::now();
         let slot = self.encoded.lock().entry(key).or_default().clone();
         let mut slot = slot.lock().await;
@@ -143,7 +143,7 @@ impl ListCache {
     }
 
     /// Forgets the lists when no client reads them any more. Runs until the server stops.
-    pub(super) async fn run(&self) {
+    pub(crate) async fn run(&self) {
         let mut sweep = tokio::time::interval(IDLE_TIMEOUT / 10);
         loop {
             sweep.tick().await;

@@ -7,6 +7,9 @@
 //!
 //! `docs/internals/protocols/eureka.md` lists what is supported.
 
+// All input of this crate comes from the network, so it must not panic.
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
+
 mod application_list;
 mod client_options;
 mod error;
@@ -39,10 +42,10 @@ use self::handler::RequestHandler;
 use self::list_cache::ListCache;
 use self::request::EurekaRequest;
 
-pub(crate) use instance_record::{imported_registration, renewal_interval};
+pub use instance_record::{imported_registration, renewal_interval};
 
 /// The paths below `/eureka`, on the port for Eureka clients and on the port of the HTTP API.
-pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
+pub const PROTOCOL: HttpProtocol = HttpProtocol {
     kind: ProtocolKind::Eureka,
     prefix: "/eureka/",
     ignores_final_slash: false,
@@ -69,7 +72,7 @@ fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
 }
 
 /// The protocol adapter of one member.
-pub(crate) struct EurekaAdapter {
+pub struct EurekaAdapter {
     catalog: Arc<Catalog>,
     lists: ListCache,
     started: Instant,
@@ -77,7 +80,7 @@ pub(crate) struct EurekaAdapter {
 
 impl EurekaAdapter {
     /// Creates the protocol adapter and spawns its background task.
-    pub(crate) fn start(catalog: Arc<Catalog>, tasks: &Supervisor) -> Arc<EurekaAdapter> {
+    pub fn start(catalog: Arc<Catalog>, tasks: &Supervisor) -> Arc<EurekaAdapter> {
         let adapter = Arc::new(EurekaAdapter {
             lists: ListCache::new(catalog.clone()),
             catalog,
@@ -89,7 +92,7 @@ impl EurekaAdapter {
         adapter
     }
 
-    pub(crate) fn routes(self: &Arc<Self>) -> Router {
+    pub fn routes(self: &Arc<Self>) -> Router {
         Router::new()
             .route("/eureka/{*path}", any(serve))
             .with_state(self.clone())

@@ -19,7 +19,7 @@ use orana_wire::eureka::{
     ActionType, ApplicationsHead, DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus, hash_code,
 };
 
-use super::instance_record::to_listed;
+use crate::instance_record::to_listed;
 
 /// How long the list of changes contains a change. Clients that poll less often fetch everything.
 const CHANGE_RETENTION: Duration = Duration::from_secs(180);
@@ -27,23 +27,23 @@ const CHANGE_RETENTION: Duration = Duration::from_secs(180);
 static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
 /// Whether a client may see the instances in a directory.
-pub(super) type Visibility<'a> = &'a dyn Fn(&ServiceDirectory) -> bool;
+pub(crate) type Visibility<'a> = &'a dyn Fn(&ServiceDirectory) -> bool;
 
 /// The [`Visibility`] of an account without scopes.
-pub(super) fn sees_all(_: &ServiceDirectory) -> bool {
+pub(crate) fn sees_all(_: &ServiceDirectory) -> bool {
     true
 }
 
 /// How a client wants its documents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct DocumentStyle {
-    pub(super) format: DocumentFormat,
-    pub(super) detail: InstanceDetail,
+pub(crate) struct DocumentStyle {
+    pub(crate) format: DocumentFormat,
+    pub(crate) detail: InstanceDetail,
 }
 
 /// The applications at one moment. A copy is cheap.
 #[derive(Clone, Default)]
-pub(super) struct ApplicationList {
+pub(crate) struct ApplicationList {
     /// [`Catalog::generation`] before the list was read.
     generation: Option<u64>,
     /// By name in capitals.
@@ -55,7 +55,7 @@ pub(super) struct ApplicationList {
 }
 
 /// The services whose names differ only in case.
-pub(super) struct Application {
+pub(crate) struct Application {
     name: Arc<str>,
     serial: u64,
     listings: Vec<Arc<Listing>>,
@@ -64,10 +64,10 @@ pub(super) struct Application {
 }
 
 /// One instance of an application.
-pub(super) struct ApplicationEntry<'a> {
+pub(crate) struct ApplicationEntry<'a> {
     app: &'a str,
-    pub(super) directory: &'a ServiceDirectory,
-    pub(super) listed: ListedEntry<'a>,
+    pub(crate) directory: &'a ServiceDirectory,
+    pub(crate) listed: ListedEntry<'a>,
 }
 
 #[derive(Clone, Copy)]
@@ -86,12 +86,12 @@ struct RemovedInstance {
 
 impl ApplicationList {
     /// Whether nothing has changed since the list was read.
-    pub(super) fn is_current(&self, catalog: &Catalog) -> bool {
+    pub(crate) fn is_current(&self, catalog: &Catalog) -> bool {
         self.generation == Some(catalog.generation())
     }
 
     /// Follows the catalog. Blocks.
-    pub(super) fn update(&mut self, catalog: &Catalog, now: Timestamp) {
+    pub(crate) fn update(&mut self, catalog: &Catalog, now: Timestamp) {
         // Before the first read, so that no change is missed.
         self.generation = Some(catalog.generation());
         self.replace(catalog.application_listings(), now);
@@ -175,19 +175,19 @@ impl ApplicationList {
     }
 
     /// One application by its name in capitals.
-    pub(super) fn application(&self, name: &str) -> Option<&Application> {
+    pub(crate) fn application(&self, name: &str) -> Option<&Application> {
         let application = self.applications.get(name)?;
         (!application.changes.is_empty()).then_some(&**application)
     }
 
     /// The applications with instances.
-    pub(super) fn applications(&self) -> impl Iterator<Item = &Application> {
+    pub(crate) fn applications(&self) -> impl Iterator<Item = &Application> {
         let all = self.applications.values().map(|application| &**application);
         all.filter(|application| !application.changes.is_empty())
     }
 
     /// Some of the instances, as a document. `select` returns the wanted ones.
-    pub(super) fn encode_selected(
+    pub(crate) fn encode_selected(
         &self,
         style: DocumentStyle,
         select: impl Fn(&ApplicationEntry<'_>) -> Option<InstanceInfo>,
@@ -209,7 +209,7 @@ impl ApplicationList {
     }
 
     /// All applications, as a document.
-    pub(super) fn encode_all(&self, catalog: &Catalog, style: DocumentStyle) -> String {
+    pub(crate) fn encode_all(&self, catalog: &Catalog, style: DocumentStyle) -> String {
         let parts: Vec<Bytes> = self
             .applications()
             .map(|application| application.encoded(catalog, style))
@@ -221,7 +221,7 @@ impl ApplicationList {
     }
 
     /// The instances that have changed, as a document. Its hash code, too, covers only what the client `sees`.
-    pub(super) fn encode_changes(&self, style: DocumentStyle, now: Timestamp, sees: Visibility<'_>) -> String {
+    pub(crate) fn encode_changes(&self, style: DocumentStyle, now: Timestamp, sees: Visibility<'_>) -> String {
         let since = now - CHANGE_RETENTION;
         let names: BTreeSet<&Arc<str>> = self.applications.keys().chain(self.removed.keys()).collect();
         let encoded = names.into_iter().filter_map(|name| {
@@ -261,7 +261,7 @@ impl ApplicationList {
 }
 
 impl Application {
-    pub(super) fn name(&self) -> &str {
+    pub(crate) fn name(&self) -> &str {
         &self.name
     }
 
@@ -271,7 +271,7 @@ impl Application {
     }
 
     /// Clients identify instances by their ids. Of several with one id, that of a Eureka client counts.
-    pub(super) fn entries(&self) -> Vec<ApplicationEntry<'_>> {
+    pub(crate) fn entries(&self) -> Vec<ApplicationEntry<'_>> {
         let mut entries = Vec::new();
         for listing in &self.listings {
             entries.extend(
@@ -292,7 +292,7 @@ impl Application {
     }
 
     /// The instance with this id.
-    pub(super) fn entry(&self, id: &str) -> Option<ApplicationEntry<'_>> {
+    pub(crate) fn entry(&self, id: &str) -> Option<ApplicationEntry<'_>> {
         self.entries()
             .into_iter()
             .find(|entry| entry.listed.registration.id() == id)
@@ -326,7 +326,7 @@ impl Application {
     }
 
     /// The application as a part of a document.
-    pub(super) fn encoded(&self, catalog: &Catalog, style: DocumentStyle) -> Bytes {
+    pub(crate) fn encoded(&self, catalog: &Catalog, style: DocumentStyle) -> Bytes {
         catalog.encoded_document(&format!("eureka {style:?} {}", self.name), self.serial, || {
             let instances = self.changed_since(Timestamp::MIN, &sees_all);
             let instances = instances.iter().map(|(info, action)| (info, *action));
@@ -340,13 +340,13 @@ impl Application {
 
 impl ApplicationEntry<'_> {
     /// The instance in the form of Eureka. It is decoded at each call.
-    pub(super) fn info(&self) -> InstanceInfo {
+    pub(crate) fn info(&self) -> InstanceInfo {
         to_listed(self.app, service_name(self.directory), &self.listed)
     }
 }
 
 /// A part from [`Application::encoded`], which was a text.
-pub(super) fn as_text(part: &[u8]) -> &str {
+pub(crate) fn as_text(part: &[u8]) -> &str {
     str::from_utf8(part).unwrap_or_default()
 }
 

@@ -10,7 +10,7 @@ use orana_wire::eureka::EurekaDecodeError;
 
 /// The reason. Its text is the body of the response, for people.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub(super) enum EurekaError {
+pub(crate) enum EurekaError {
     /// Clients register again after this answer to a renewal.
     #[error("no such instance or path")]
     NotFound,
@@ -31,7 +31,7 @@ pub(super) enum EurekaError {
 }
 
 impl EurekaError {
-    pub(super) fn status(&self) -> StatusCode {
+    pub(crate) fn status(&self) -> StatusCode {
         match self {
             EurekaError::NotFound | EurekaError::NotOwner(_) => StatusCode::NOT_FOUND,
             EurekaError::Denied(_) => StatusCode::FORBIDDEN,
