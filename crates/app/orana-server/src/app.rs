@@ -32,6 +32,7 @@ use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberFailure, MemberHandle, StartError, StartProgress};
+use orana_protocol_nacos::NacosGrpcListener;
 use orana_tls::TlsError;
 use orana_transport::admission::{Admission, ClientListener, HostCapacity, RpcSupervisor};
 use orana_transport::http;
@@ -45,7 +46,6 @@ use self::member::{MemberRuntime, cluster_config, member_config};
 use self::ports::{BoundPorts, ReservedPorts, ReservedSocket};
 use self::ready_report::NamedPort;
 use crate::config::{ServerConfig, TlsMode, memory};
-use crate::protocol::nacos;
 
 pub use self::development::has_accounts;
 pub use self::ready_report::ReadyReport;
@@ -319,7 +319,7 @@ fn accept_clients(
     let nacos_port = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos);
     let nacos_listener = ports.nacos.map(ReservedSocket::listen).transpose()?;
     if let Some(port) = nacos_port {
-        let grpc = nacos::grpc::NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
+        let grpc = NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
         let grpc = grpc.map_err(|source| ServerError::Bind {
             key: "nacos",
             address: port.address,

@@ -2,4 +2,3 @@
 //! those of the catalog. The ZooKeeper and `dubbo://` protocol adapters work on the tree of the member itself.
 
 pub(crate) mod api;
-pub(crate) mod nacos;

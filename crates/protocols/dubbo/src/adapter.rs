@@ -31,7 +31,9 @@ pub struct DubboAdapter {
     pub(crate) member: MemberHandle,
     pub(crate) access: Arc<AccessControl>,
     pub(crate) config: Arc<DubboSettings>,
+    /// The counters for the metrics.
     pub stats: DubboCounters,
+    /// Holds the current result of each subscribed query.
     pub publisher: ListPublisher,
     pub(crate) path_owners: PathOwners,
     stopping: watch::Sender<bool>,

@@ -92,6 +92,7 @@ impl EurekaAdapter {
         adapter
     }
 
+    /// The routes below `/eureka`.
     pub fn routes(self: &Arc<Self>) -> Router {
         Router::new()
             .route("/eureka/{*path}", any(serve))

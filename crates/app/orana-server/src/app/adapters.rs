@@ -14,6 +14,7 @@ use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
+use orana_protocol_nacos::{NacosAdapter, NacosFeatures};
 use orana_protocol_zookeeper::ZooKeeperAdapter;
 use orana_tls::TlsIdentity;
 use orana_transport::admission::{Admission, PortKind, is_loopback};
@@ -25,7 +26,6 @@ use super::http_port::HttpPort;
 use super::{metrics, status};
 use crate::config::{ServerConfig, TlsMode};
 use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
-use crate::protocol::nacos::{self, NacosAdapter, NacosFeatures};
 use crate::scheduled_backup::BackupScheduler;
 
 pub(super) struct Adapters {
@@ -120,7 +120,7 @@ impl Adapters {
             streams,
             traffic: connected.http_traffic.api.clone(),
             translators: CopyTranslators {
-                nacos: nacos::imported_registration,
+                nacos: orana_protocol_nacos::imported_registration,
                 eureka: orana_protocol_eureka::imported_registration,
             },
             stopping: tasks.stopping(),

@@ -7,9 +7,8 @@ use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
 use orana_core::BoxFuture;
 use orana_operations::Operations;
+use orana_protocol_nacos::NacosFeatures;
 use orana_transport::ApiError;
-
-use crate::protocol::nacos::NacosFeatures;
 
 pub(super) struct Bridges(pub(super) Arc<Operations>);
 

@@ -12,7 +12,7 @@ use orana_transport::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard
 use tokio::sync::watch;
 
 use crate::config::{ServerConfig, TlsMode};
-use crate::protocol::{api, nacos};
+use crate::protocol::api;
 
 /// An open port.
 pub(super) struct HttpPort {
@@ -39,9 +39,13 @@ impl HttpPort {
             other => other == ProtocolKind::Http,
         };
         let protocols = match protocol_kind {
-            ProtocolKind::Nacos if !has_console => vec![&nacos::PROTOCOL],
+            ProtocolKind::Nacos if !has_console => vec![&orana_protocol_nacos::PROTOCOL],
             ProtocolKind::Eureka => vec![&orana_protocol_eureka::PROTOCOL],
-            _ => vec![&nacos::PROTOCOL, &orana_protocol_eureka::PROTOCOL, &api::PROTOCOL],
+            _ => vec![
+                &orana_protocol_nacos::PROTOCOL,
+                &orana_protocol_eureka::PROTOCOL,
+                &api::PROTOCOL,
+            ],
         };
         let prefix = match protocol_kind {
             ProtocolKind::Http => PathPrefix(config.http_prefix.as_str().into()),

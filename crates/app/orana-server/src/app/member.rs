@@ -15,7 +15,6 @@ use tokio::sync::watch;
 use super::ServerError;
 use super::ports::{ACCEPT_BACKLOG, bind, bind_socket};
 use crate::config::ServerConfig;
-use crate::protocol::nacos;
 
 /// The thread for the engine of a cluster and its peer connections. Heartbeats must not wait behind the
 /// requests of clients. A cluster of one has no heartbeats, and no such thread.
@@ -127,7 +126,7 @@ fn describe_client(registration: &RegistrationRef<'_>) -> Option<ClientDescripti
     Some(ClientDescription {
         address: record.address(),
         renewal_interval: match registration.protocol {
-            ClientProtocol::Nacos => nacos::heartbeat_interval(&record),
+            ClientProtocol::Nacos => orana_protocol_nacos::heartbeat_interval(&record),
             ClientProtocol::Eureka => orana_protocol_eureka::renewal_interval(&record),
             ClientProtocol::Http | ClientProtocol::Import | ClientProtocol::Site => None,
         },

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::ProtocolKind;
+use orana_protocol_nacos::grpc_address;
 use orana_tls::{TlsIdentity, TlsPolicy};
 use orana_transport::admission::{Admission, ClientListener, PortKind};
 use tokio::net::TcpSocket;
@@ -14,7 +15,6 @@ use tokio::net::TcpSocket;
 use super::ServerError;
 use super::certificates::tls_policy;
 use crate::config::{GrpcAddress, ServerConfig};
-use crate::protocol::nacos;
 
 /// Time to wait for addresses that are in use. The system frees the addresses of a killed process only when
 /// the process has ended, which takes a second if it has much memory and many connections.
@@ -169,8 +169,7 @@ impl PortBinder<'_> {
             GrpcAddress::Off => None,
             GrpcAddress::At(address) => self.reserve(PortKind::NacosGrpc, Some(address)).await?,
             GrpcAddress::Derived => {
-                let address =
-                    nacos::grpc::grpc_address(http.bound.address).map_err(|source| http.bound.error(source))?;
+                let address = grpc_address(http.bound.address).map_err(|source| http.bound.error(source))?;
                 let Some(derived) = self.reserve_for_nacos(PortKind::NacosGrpc, address).await? else {
                     return Ok((None, None));
                 };
