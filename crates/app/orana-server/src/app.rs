@@ -10,9 +10,11 @@
 mod adapters;
 mod bridges;
 mod certificates;
+mod console;
 mod development;
 mod fingerprint;
 mod first_administrator;
+mod http_api;
 mod http_port;
 mod member;
 mod metrics;

@@ -6,11 +6,6 @@
 mod app;
 pub mod config;
 mod config_directory;
-
-// All input of this module comes from the network, so it must not panic.
-#[deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]
-#[cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing))]
-pub mod protocol;
 mod scheduled_backup;
 pub mod zookeeper_data;
 

@@ -16,6 +16,7 @@
 
 mod accounts;
 mod audit;
+mod audit_stream;
 mod clients;
 mod drains;
 mod events;
@@ -37,11 +38,14 @@ mod operations;
 mod paging;
 mod provisional;
 mod reuse;
+mod routes;
 mod search_words;
 mod self_check;
 mod server_problems;
+mod service_metrics;
 mod sites;
 mod suspects;
+mod topic_stream;
 mod tree;
 mod webhooks;
 
@@ -49,8 +53,7 @@ pub use audit::AuditStreamPage;
 pub use governance::ConfigPreload;
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
-pub use members::{describe_member_role, describe_state_check};
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use monitor::serve_monitor;
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
-pub use provisional::describe_provisional;
+pub use topic_stream::{is_operator_topic, stream_topics};

@@ -1,6 +1,8 @@
 //! Limits how many operations of each kind run concurrently. Accounts take turns, so none can keep the others waiting.
 
-use orana_access::{Caller, FairQueue, JobPermit};
+use std::sync::Arc;
+
+use orana_access::{Caller, FairQueue, JobPermit, StreamLimit};
 use orana_transport::{ApiError, ApiResult};
 
 /// The queues of one server, each with one lane per [`Caller::name`].
@@ -13,6 +15,10 @@ pub(crate) struct OperationLimits {
     pub(crate) target_listings: FairQueue,
     /// Describing an entry compares two versions line by line, which can take tens of megabytes.
     pub(crate) audit_reads: FairQueue,
+    /// Open streams of the audit log. Further requests get a 503.
+    pub(crate) audit_streams: Arc<StreamLimit>,
+    /// Open streams of operator topics in `/v1/events`. Further requests get a 503.
+    pub(crate) topic_streams: Arc<StreamLimit>,
     /// A survey holds the subscriptions of all clients.
     pub(crate) surveys: FairQueue,
 }
@@ -24,6 +30,8 @@ impl Default for OperationLimits {
             transfers: FairQueue::new(2),
             target_listings: FairQueue::new(1),
             audit_reads: FairQueue::new(2),
+            audit_streams: StreamLimit::new(32),
+            topic_streams: StreamLimit::new(500),
             surveys: FairQueue::new(2),
         }
     }

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_access::{Caller, ProtocolKind};
-use orana_api::cluster::{self as api, ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
-use orana_catalog::ClientScope;
-use orana_member::membership::MemberRole;
-use orana_member::{MemberQuery, MemberSummary, QueryEncoding, StateCheck, wall_time};
+use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
+use orana_catalog::{ClientScope, describe_member_role, describe_state_check};
+use orana_member::{MemberQuery, MemberSummary, QueryEncoding, wall_time};
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
@@ -23,25 +22,6 @@ pub(crate) struct LoadReport {
     id: String,
     #[serde(flatten)]
     load: MemberLoad,
-}
-
-/// The role of a member in answers of the API.
-pub fn describe_member_role(role: MemberRole) -> api::MemberRole {
-    match role {
-        MemberRole::Leader => api::MemberRole::Leader,
-        MemberRole::Follower => api::MemberRole::Follower,
-        MemberRole::Learner => api::MemberRole::Learner,
-    }
-}
-
-/// The result of a member's digest comparison in answers of the API.
-pub fn describe_state_check(check: StateCheck) -> api::StateCheck {
-    match check {
-        StateCheck::Unchecked => api::StateCheck::Unchecked,
-        StateCheck::Matches => api::StateCheck::Matches,
-        StateCheck::Disputed => api::StateCheck::Disputed,
-        StateCheck::Outvoted => api::StateCheck::Outvoted,
-    }
 }
 
 fn state_of(member: &MemberSummary) -> MemberState {

@@ -12,6 +12,7 @@
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
+mod api_terms;
 mod catalog;
 mod config;
 mod deregistration;
@@ -29,6 +30,7 @@ mod site_copy;
 mod site_link;
 mod subscriber;
 
+pub use api_terms::{describe_member_role, describe_provisional, describe_state_check};
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,

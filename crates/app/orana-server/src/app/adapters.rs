@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-use orana_access::{AccessControl, ProtocolKind};
+use axum::Router;
+use orana_access::{AccessControl, FairQueue, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_core::Timestamp;
@@ -14,18 +15,19 @@ use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
+use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
 use orana_protocol_nacos::{NacosAdapter, NacosFeatures};
 use orana_protocol_zookeeper::ZooKeeperAdapter;
 use orana_tls::TlsIdentity;
 use orana_transport::admission::{Admission, PortKind, is_loopback};
-use orana_transport::http::{ConsoleAddress, PathPrefix, SiteRoutes};
+use orana_transport::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
+use orana_transport::routing::{ApiRouter, RequestCheck};
 use orana_transport::traffic::HttpTraffic;
 
 use super::bridges::Bridges;
 use super::http_port::HttpPort;
-use super::{metrics, status};
+use super::{console, metrics, status};
 use crate::config::{ServerConfig, TlsMode};
-use crate::protocol::api::{self, ApiParts, CopyTranslators, InstanceApi, OpenStreams};
 use crate::scheduled_backup::BackupScheduler;
 
 pub(super) struct Adapters {
@@ -34,6 +36,9 @@ pub(super) struct Adapters {
     pub(super) access: Arc<AccessControl>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
+    catalog: Arc<Catalog>,
+    /// An export can take hundreds of megabytes, so further exports on any port wait.
+    exports: Arc<FairQueue>,
     config: Arc<ServerConfig>,
     console_port: Option<SocketAddr>,
 }
@@ -80,8 +85,6 @@ impl Adapters {
         let offers_tls = config.http_tls != TlsMode::Off;
         let nacos = NacosAdapter::start(catalog.clone(), access.clone(), offers_tls, scheduler, tasks);
         let eureka = EurekaAdapter::start(catalog.clone(), tasks);
-        let streams = Arc::<OpenStreams>::default();
-        catalog.add_source(Arc::downgrade(&streams) as _);
         let backups = BackupScheduler::new(member, config);
         if let Some(backups) = &backups {
             tasks.spawn_restarting("scheduled-backup", backups, BackupScheduler::run);
@@ -112,25 +115,24 @@ impl Adapters {
             tasks.stopping(),
         );
         operations.spawn_tasks(tasks);
-        let instances = Arc::new(InstanceApi {
-            catalog,
-            operations: operations.clone(),
-            granted_leases: Default::default(),
-            limits: Default::default(),
-            streams,
-            traffic: connected.http_traffic.api.clone(),
-            translators: CopyTranslators {
+        let instances = InstanceApi::new(
+            catalog.clone(),
+            Arc::new(Bridges(operations.clone())),
+            CopyTranslators {
                 nacos: orana_protocol_nacos::imported_registration,
                 eureka: orana_protocol_eureka::imported_registration,
             },
-            stopping: tasks.stopping(),
-        });
+            connected.http_traffic.api.clone(),
+            tasks.stopping(),
+        );
         Adapters {
             connected,
             operations,
             access,
             eureka,
             instances,
+            catalog,
+            exports: Arc::new(FairQueue::new(1)),
             config: config.clone(),
             console_port: HttpPort::address_of(http_ports, ProtocolKind::Http),
         }
@@ -138,31 +140,14 @@ impl Adapters {
 
     /// The routes of the port of a protocol adapter. That of the HTTP API has the paths of Nacos and Eureka, too.
     pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
-        let site = &port.site;
         let features: Arc<dyn NacosFeatures> = Arc::new(Bridges(self.operations.clone()));
         let router = match port.protocol {
             ProtocolKind::Nacos if !port.has_console => self.connected.nacos.routes(&features),
             ProtocolKind::Eureka => self.eureka.routes(),
-            _ => {
-                let for_status = self.connected.clone();
-                let for_metrics = self.connected.clone();
-                let catalog = self.instances.catalog.clone();
-                let access = self.access.clone();
-                let operations = self.operations.clone();
-                let of_api = api::routes(ApiParts {
-                    operations: self.operations.clone(),
-                    instances: self.instances.clone(),
-                    guard: site.guard.clone(),
-                    prefix: site.prefix.clone(),
-                    status: Arc::new(move || status::read(&for_status)),
-                    metrics: Arc::new(move || {
-                        metrics::render(&for_metrics, &catalog, &access, &operations.followed_links())
-                    }),
-                });
-                of_api
-                    .merge(self.connected.nacos.routes(&features))
-                    .merge(self.eureka.routes())
-            }
+            _ => self
+                .api_routes(&port.site)
+                .merge(self.connected.nacos.routes(&features))
+                .merge(self.eureka.routes()),
         };
         SiteRoutes {
             member: self.connected.member.clone(),
@@ -172,6 +157,24 @@ impl Adapters {
             console: self.console_address(port),
             offers_tls: self.config.http_tls != TlsMode::Off,
         }
+    }
+
+    /// `/v1`, the health checks, the metrics and the console.
+    fn api_routes(&self, site: &HttpSite) -> Router {
+        let connected = self.connected.clone();
+        let read_status: StatusReader = Arc::new(move || status::read(&connected));
+        let check: Arc<dyn RequestCheck> = self.operations.clone();
+        let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
+            .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
+            .mount(self.operations.routes(), Some(&check))
+            .finish();
+
+        let (connected, catalog, access) = (self.connected.clone(), self.catalog.clone(), self.access.clone());
+        let operations = self.operations.clone();
+        let render_metrics = move || metrics::render(&connected, &catalog, &access, &operations.followed_links());
+        orana_protocol_http::probe_routes(self.connected.member.clone(), Arc::new(render_metrics))
+            .merge(api.clone())
+            .fallback_service(console::pages(api, self.catalog.clone(), site.prefix.clone()))
     }
 
     fn console_address(&self, from: &HttpPort) -> ConsoleAddress {

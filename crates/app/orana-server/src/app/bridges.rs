@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use axum::response::Response;
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
 use orana_core::BoxFuture;
 use orana_operations::Operations;
+use orana_protocol_http::OperatorTopics;
 use orana_protocol_nacos::NacosFeatures;
 use orana_transport::ApiError;
 
@@ -43,5 +45,15 @@ impl NacosFeatures for Bridges {
         service: Option<String>,
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
         Box::pin(async move { Ok(self.0.nacos_prometheus_targets(caller, namespace, service).await?) })
+    }
+}
+
+impl OperatorTopics for Bridges {
+    fn includes(&self, topic: &str) -> bool {
+        orana_operations::is_operator_topic(topic)
+    }
+
+    fn stream(&self, caller: Caller, topics: &str, last_id: Option<i64>) -> Result<Response, ApiError> {
+        orana_operations::stream_topics(&self.0, caller, topics, last_id)
     }
 }

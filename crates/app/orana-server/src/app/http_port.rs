@@ -12,7 +12,6 @@ use orana_transport::http::{HttpSite, NacosContextPath, PathPrefix, RequestGuard
 use tokio::sync::watch;
 
 use crate::config::{ServerConfig, TlsMode};
-use crate::protocol::api;
 
 /// An open port.
 pub(super) struct HttpPort {
@@ -44,7 +43,7 @@ impl HttpPort {
             _ => vec![
                 &orana_protocol_nacos::PROTOCOL,
                 &orana_protocol_eureka::PROTOCOL,
-                &api::PROTOCOL,
+                &super::http_api::PROTOCOL,
             ],
         };
         let prefix = match protocol_kind {

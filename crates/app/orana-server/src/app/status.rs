@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering::Relaxed;
 
 use orana_api::status::{ClusterStatus, DiskStatus, DubboStatus, LogStatus, MemoryStatus, ServerStatus, WatchStatus};
-use orana_operations::describe_provisional;
+use orana_catalog::describe_provisional;
 
 use super::adapters::ConnectedAdapters;
 

@@ -28,13 +28,13 @@ struct OpenStream {
 }
 
 /// Dropping it removes the stream from the list.
-pub(super) struct StreamEntry {
+pub(crate) struct StreamEntry {
     table: Arc<OpenStreams>,
     number: u64,
 }
 
 impl OpenStreams {
-    pub(super) fn add(
+    pub(crate) fn add(
         self: &Arc<Self>,
         address: SocketAddr,
         label: ClientLabel,

@@ -13,18 +13,18 @@ use orana_member::{ClientShare, MemberHandle};
 use orana_state::State;
 use orana_transport::ApiError;
 
-use super::documents::Document;
-use super::instance_server::InstanceServer;
+use crate::documents::Document;
+use crate::instance_server::InstanceServer;
 
 const MAX_REASON_BYTES: usize = 300;
 
 /// One client's subscription to a document.
-pub(super) struct DocumentTopic {
+pub(crate) struct DocumentTopic {
     listener: Arc<DocumentListener>,
     /// The latest version, if it has not been sent to the client yet.
     unsent: Option<StoredDocument>,
     /// Whether this member may have been lagging when the client asked for its first version.
-    pub(super) is_provisional: bool,
+    pub(crate) is_provisional: bool,
     _subscription: Option<ConfigSubscription>,
 }
 
@@ -92,7 +92,7 @@ impl ListenerSource for DocumentListener {
 
 impl DocumentTopic {
     /// `on_change` is called when the config changes. It must not block.
-    pub(super) fn subscribe(
+    pub(crate) fn subscribe(
         server: &InstanceServer,
         share: &ClientShare,
         document: Document,
@@ -131,7 +131,7 @@ impl DocumentTopic {
     }
 
     /// Rereads the document and returns the revision to send. `sent` is the revision that the client already has.
-    pub(super) fn read(&mut self, sent: Option<i64>) -> i64 {
+    pub(crate) fn read(&mut self, sent: Option<i64>) -> i64 {
         let listener = &self.listener;
         let has_quorum = listener.member.has_quorum();
         listener.member.read(|state| {
@@ -151,7 +151,7 @@ impl DocumentTopic {
     }
 
     /// False for the mappings and metadata that Dubbo generates.
-    pub(super) fn is_config(&self) -> bool {
+    pub(crate) fn is_config(&self) -> bool {
         self.listener
             .document
             .config
@@ -160,27 +160,27 @@ impl DocumentTopic {
     }
 
     /// The latest reading.
-    pub(super) fn take_unsent(&mut self) -> StoredDocument {
+    pub(crate) fn take_unsent(&mut self) -> StoredDocument {
         self.unsent.take().unwrap_or_default()
     }
 
-    pub(super) fn record_sent(&self, revision: Option<i64>) {
+    pub(crate) fn record_sent(&self, revision: Option<i64>) {
         self.listener.progress.lock().sent = revision;
     }
 
     /// The client has received `revision`, but keeps its previous version.
-    pub(super) fn record_rejection(&self, revision: i64, reason: &str) {
+    pub(crate) fn record_rejection(&self, revision: i64, reason: &str) {
         let reason = reason[..reason.floor_char_boundary(MAX_REASON_BYTES)].replace(char::is_control, " ");
         self.listener.progress.lock().rejected = Some((revision, reason));
     }
 
     /// Whether the client gets a canary release now.
-    pub(super) fn gets_canary(&self) -> bool {
+    pub(crate) fn gets_canary(&self) -> bool {
         self.listener.member.read(|state| self.listener.canary(state).is_some())
     }
 
     /// Whether its revision may have decreased, as it does when a canary release is stopped.
-    pub(super) fn may_have_gone_back(&self) -> bool {
+    pub(crate) fn may_have_gone_back(&self) -> bool {
         let Some(id) = &self.listener.document.config else {
             return false;
         };

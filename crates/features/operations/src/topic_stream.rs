@@ -13,11 +13,10 @@ use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
-use orana_operations::{ChangeFilter, Operations};
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 
-use crate::protocol::api::InstanceApi;
+use crate::{ChangeFilter, Operations};
 
 const MAX_TOPICS: usize = 16;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -220,7 +219,7 @@ impl TopicStream {
 }
 
 /// Whether a topic belongs to operators. `service:NAME` of a plain service is the list of its instances.
-pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
+pub fn is_operator_topic(name: &str) -> bool {
     match Topic::parse(name) {
         Some(Topic::Service(id)) => id.matches(':').count() == 2 && id.contains('.'),
         topic => topic.is_some(),
@@ -229,8 +228,8 @@ pub(in crate::protocol::api) fn has_topic(name: &str) -> bool {
 
 /// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT` and `revision`, at most
 /// four events per second each. `last_id` is the `Last-Event-ID` of the client.
-pub(in crate::protocol::api) fn subscribe(
-    api: &InstanceApi,
+pub fn stream_topics(
+    operations: &Arc<Operations>,
     caller: Caller,
     topics: &str,
     last_id: Option<i64>,
@@ -251,16 +250,16 @@ pub(in crate::protocol::api) fn subscribe(
             "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT`";
         return Err(ApiError::field("topics", expected));
     };
-    let permit = api.limits.topic_streams.try_acquire(&caller);
+    let permit = operations.limits.topic_streams.try_acquire(&caller);
     let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams are open"))?;
     // A greater id is older than a backup that was restored.
-    let first = if last_id > Some(api.operations.revision()) {
+    let first = if last_id > Some(operations.revision()) {
         Event::default().event("reset").data("{}")
     } else {
         Event::default().retry(RETRY_DELAY)
     };
     let topics = TopicStream {
-        operations: api.operations.clone(),
+        operations: operations.clone(),
         caller,
         topics,
         revision: last_id,

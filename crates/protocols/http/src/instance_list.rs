@@ -18,7 +18,7 @@ use orana_transport::ApiError;
 use orana_transport::units::parse_duration;
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
+use crate::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
 
 /// Maximum time for which a request waits. Connections without traffic are closed later.
 const MAX_WAIT: Duration = Duration::from_secs(120);
@@ -29,7 +29,7 @@ const PRESENCE_INTERVAL: Duration = Duration::from_secs(20);
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct ListQuery {
+pub(crate) struct ListQuery {
     /// Waits this long for a change, such as `30s`.
     wait: Option<String>,
     /// The revision that the client has.
@@ -47,7 +47,7 @@ pub(super) struct ListQuery {
         (status = 304, description = "The list has not changed."),
     ),
 )]
-pub(super) async fn list(
+pub(crate) async fn list(
     server: InstanceServer,
     service: PathName,
     query: Result<Query<ListQuery>, QueryRejection>,
@@ -127,14 +127,14 @@ fn respond(catalog: &Catalog, listing: &Listing) -> Response {
 }
 
 /// The [`InstanceList`] as JSON. All of it but the remaining times is encoded once per revision.
-pub(super) fn encode(catalog: &Catalog, listing: &Listing) -> Vec<u8> {
+pub(crate) fn encode(catalog: &Catalog, listing: &Listing) -> Vec<u8> {
     let template = catalog.encoded(listing, "http", || encode_template(listing));
     let now = Instant::now();
     fill_template(&template, |lease| catalog.member().lease_remaining(lease, now))
 }
 
 /// The [`InstanceList`] without remaining times; a delta if the client has the list `before`.
-pub(super) fn encode_since(
+pub(crate) fn encode_since(
     catalog: &Catalog,
     before: Option<&Listing>,
     listing: &Listing,
@@ -225,7 +225,7 @@ fn encode_template(listing: &Listing) -> Vec<u8> {
     template
 }
 
-pub(super) fn to_json(document: &impl serde::Serialize) -> Vec<u8> {
+pub(crate) fn to_json(document: &impl serde::Serialize) -> Vec<u8> {
     // These types have no values that JSON cannot express.
     serde_json::to_vec(document).unwrap_or_default()
 }

@@ -12,13 +12,13 @@ use orana_state::{Permission, path};
 use orana_transport::ApiError;
 use serde::Deserialize;
 
-use super::documents::is_document_directory;
-use super::instance_server::{InstanceServer, NamespaceQuery};
+use crate::documents::is_document_directory;
+use crate::instance_server::{InstanceServer, NamespaceQuery};
 
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct InterfaceQuery {
+pub(crate) struct InterfaceQuery {
     /// The directory of the registry.
     root: Option<String>,
 }
@@ -31,7 +31,7 @@ pub(super) struct InterfaceQuery {
     params(NamespaceQuery, InterfaceQuery),
     responses((status = 200, description = "The interfaces.", body = InterfaceList)),
 )]
-pub(super) async fn list(
+pub(crate) async fn list(
     server: InstanceServer,
     query: Result<Query<InterfaceQuery>, QueryRejection>,
 ) -> Result<Json<InterfaceList>, ApiError> {
@@ -41,14 +41,14 @@ pub(super) async fn list(
 }
 
 /// The directory of a Dubbo registry in one namespace.
-pub(super) struct RegistryRoot {
+pub(crate) struct RegistryRoot {
     namespace: NamespaceId,
     path: Box<str>,
 }
 
 impl RegistryRoot {
     /// Checks the directory, and that the caller may read it. `field` is the part of the request that names it.
-    pub(super) fn new(server: &InstanceServer, field: &str, root: &str) -> Result<RegistryRoot, ApiError> {
+    pub(crate) fn new(server: &InstanceServer, field: &str, root: &str) -> Result<RegistryRoot, ApiError> {
         let namespace = server.namespace()?;
         server.caller.check_reading(&namespace, root)?;
         if root.len() > 1 && path::is_valid(root) {
@@ -59,7 +59,7 @@ impl RegistryRoot {
     }
 
     /// Its node. Only the namespace `public` is in the tree.
-    pub(super) fn node(&self) -> Option<&str> {
+    pub(crate) fn node(&self) -> Option<&str> {
         self.namespace.is_public().then_some(&self.path)
     }
 
@@ -73,7 +73,7 @@ impl RegistryRoot {
     }
 
     /// A command that is no older than the last one that has added or removed a name; 0 if there are none.
-    pub(super) fn revision(&self, member: &MemberHandle) -> i64 {
+    pub(crate) fn revision(&self, member: &MemberHandle) -> i64 {
         member.read_instances(|state| {
             let changed = match self.node() {
                 Some(root) => state.node(root).map(|node| node.stat().pzxid),
@@ -88,7 +88,7 @@ impl RegistryRoot {
     }
 
     /// Reads the names. An interface can be listed before it has a provider.
-    pub(super) fn read(&self, member: &MemberHandle) -> InterfaceList {
+    pub(crate) fn read(&self, member: &MemberHandle) -> InterfaceList {
         let mut interfaces: Vec<String> = member.read_instances(|state| match self.node() {
             Some(root) => {
                 let root = state.node(root).filter(|root| root.permits(Permission::Read, &[]));

@@ -12,11 +12,10 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use orana_access::{Caller, StreamPermit};
-use orana_operations::Operations;
 use orana_transport::ApiError;
 use serde::Deserialize;
 
-use crate::protocol::api::InstanceApi;
+use crate::Operations;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// An empty line shows clients and proxies that the connection works.
@@ -25,7 +24,7 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(in crate::protocol::api) struct AuditStreamQuery {
+pub(crate) struct AuditStreamQuery {
     /// The `revision` of the last entry that the client has; 0 for all entries. Without it, the stream has only new ones.
     after: Option<i64>,
 }
@@ -80,17 +79,17 @@ impl AuditStream {
         content_type = "application/x-ndjson",
     )),
 )]
-pub(in crate::protocol::api) async fn follow_audit(
-    State(api): State<Arc<InstanceApi>>,
+pub(crate) async fn follow_audit(
+    State(operations): State<Arc<Operations>>,
     Extension(caller): Extension<Caller>,
     query: Result<Query<AuditStreamQuery>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let permit = api.limits.audit_streams.try_acquire(&caller);
+    let permit = operations.limits.audit_streams.try_acquire(&caller);
     let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams of the audit log are open"))?;
     let entries = AuditStream {
-        after: query.after.unwrap_or_else(|| api.operations.revision()),
-        operations: api.operations.clone(),
+        after: query.after.unwrap_or_else(|| operations.revision()),
+        operations: operations.clone(),
         caller,
         _permit: permit,
     };

@@ -11,16 +11,16 @@ use orana_state::ServiceDirectory;
 use orana_transport::ApiError;
 use tokio::sync::Notify;
 
-use super::document_topic::DocumentTopic;
-use super::documents::Document;
-use super::instance_list::{encode, encode_since, to_json};
-use super::instance_server::InstanceServer;
-use super::interfaces::RegistryRoot;
+use crate::document_topic::DocumentTopic;
+use crate::documents::Document;
+use crate::instance_list::{encode, encode_since, to_json};
+use crate::instance_server::InstanceServer;
+use crate::interfaces::RegistryRoot;
 
 /// Something that the client follows.
-pub(super) struct Topic {
+pub(crate) struct Topic {
     /// As the client has written it.
-    pub(super) name: Box<str>,
+    pub(crate) name: Box<str>,
     /// The revision that the client has.
     sent: Option<i64>,
     source: TopicSource,
@@ -46,7 +46,7 @@ struct WatchedList {
 }
 
 /// Reports changes of the nodes behind all topics of one stream.
-pub(super) struct NodeWatches {
+pub(crate) struct NodeWatches {
     changes: Arc<NodeChanges>,
     handle: WatchHandle,
     /// Of the whole stream.
@@ -63,7 +63,7 @@ impl WatchObserver for NodeChanges {
 }
 
 impl NodeWatches {
-    pub(super) fn new(member: &MemberHandle, share: ClientShare) -> NodeWatches {
+    pub(crate) fn new(member: &MemberHandle, share: ClientShare) -> NodeWatches {
         let changes = Arc::<NodeChanges>::default();
         NodeWatches {
             handle: member.register_observer(changes.clone()),
@@ -79,14 +79,14 @@ impl NodeWatches {
     }
 
     /// Completes after a change since the previous call.
-    pub(super) async fn changed(&self) {
+    pub(crate) async fn changed(&self) {
         self.changes.0.notified().await;
     }
 }
 
 impl Topic {
     /// Starts to follow the topic with this name.
-    pub(super) fn subscribe(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
+    pub(crate) fn subscribe(server: &InstanceServer, nodes: &NodeWatches, name: &str) -> Result<Topic, ApiError> {
         let share = &nodes.share;
         let reservation = share.reserve_subscription(name.len()).map_err(CatalogError::from)?;
         let source = match name.split_once(':') {
@@ -124,7 +124,7 @@ impl Topic {
     }
 
     /// Reads the topic, and returns its revision.
-    pub(super) fn read(&mut self, member: &MemberHandle) -> i64 {
+    pub(crate) fn read(&mut self, member: &MemberHandle) -> i64 {
         match &mut self.source {
             TopicSource::List(list) => {
                 list.listing = list.subscription.listing();
@@ -136,18 +136,18 @@ impl Topic {
     }
 
     /// The revision that the client has.
-    pub(super) fn sent(&self) -> Option<i64> {
+    pub(crate) fn sent(&self) -> Option<i64> {
         self.sent
     }
 
-    pub(super) fn set_sent(&mut self, revision: Option<i64>) {
+    pub(crate) fn set_sent(&mut self, revision: Option<i64>) {
         self.sent = revision;
         if let Some(document) = self.document() {
             document.record_sent(revision);
         }
     }
 
-    pub(super) fn document(&self) -> Option<&DocumentTopic> {
+    pub(crate) fn document(&self) -> Option<&DocumentTopic> {
         match &self.source {
             TopicSource::Document(document) => Some(document),
             _ => None,
@@ -155,7 +155,7 @@ impl Topic {
     }
 
     /// The document, if it is a config of which the client has no version yet.
-    pub(super) fn unread_config(&mut self) -> Option<&mut DocumentTopic> {
+    pub(crate) fn unread_config(&mut self) -> Option<&mut DocumentTopic> {
         match &mut self.source {
             TopicSource::Document(document) if self.sent.is_none() && document.is_config() => Some(document),
             _ => None,
@@ -163,7 +163,7 @@ impl Topic {
     }
 
     /// The directory of a list of instances.
-    pub(super) fn directory(&self) -> Option<&ServiceDirectory> {
+    pub(crate) fn directory(&self) -> Option<&ServiceDirectory> {
         match &self.source {
             TopicSource::List(list) => Some(&list.listing.directory),
             _ => None,
@@ -171,12 +171,12 @@ impl Topic {
     }
 
     /// Whether provisional registrations can change the topic, although [`Topic::list_changed`] does not report it.
-    pub(super) fn watches_names(&self) -> bool {
+    pub(crate) fn watches_names(&self) -> bool {
         matches!(self.source, TopicSource::Interfaces(_))
     }
 
     /// The data of an event for the latest reading.
-    pub(super) fn encode(&mut self, server: &InstanceServer, has_deltas: bool) -> Bytes {
+    pub(crate) fn encode(&mut self, server: &InstanceServer, has_deltas: bool) -> Bytes {
         match &mut self.source {
             TopicSource::List(list) if list.reader == ListReader::Http && !has_deltas => {
                 encode(server.catalog(), &list.listing).into()
@@ -188,7 +188,7 @@ impl Topic {
     }
 
     /// The client has not received the latest reading. Its next event has the whole list.
-    pub(super) fn forget_base(&mut self) {
+    pub(crate) fn forget_base(&mut self) {
         if let TopicSource::List(list) = &mut self.source {
             list.base = None;
             list.skipped = Some(list.listing.revision);
@@ -196,7 +196,7 @@ impl Topic {
     }
 
     /// The next delta starts from the latest reading.
-    pub(super) fn keep_as_base(&mut self) {
+    pub(crate) fn keep_as_base(&mut self) {
         if let TopicSource::List(list) = &mut self.source
             && list.skipped != Some(list.listing.revision)
         {
@@ -205,7 +205,7 @@ impl Topic {
     }
 
     /// Completes after a change of a list. [`NodeWatches`] reports those of the other topics.
-    pub(super) fn list_changed(&mut self) -> Option<impl Future<Output = ()>> {
+    pub(crate) fn list_changed(&mut self) -> Option<impl Future<Output = ()>> {
         match &mut self.source {
             TopicSource::List(list) => Some(list.subscription.changed()),
             _ => None,

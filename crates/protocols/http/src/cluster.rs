@@ -11,11 +11,11 @@ use orana_api::cluster::{
     AddMember, Cluster, ClusterMember, GetCluster, JoinCommand, MemberAddition, MemberDisk, PromoteMember,
     RemoveMember, ReplaceMember, ResyncMember, TransferLeadership,
 };
+use orana_catalog::{describe_member_role, describe_provisional, describe_state_check};
 use orana_core::Address;
 use orana_member::membership::{ChangeRequest, MemberRole};
 use orana_member::peer::MemberId;
 use orana_member::{ClusterReport, MemberHandle, MemberSummary};
-use orana_operations::{describe_member_role, describe_provisional, describe_state_check};
 use orana_transport::ApiError;
 use orana_transport::routing::RouteAccess::AdminOrServerUser;
 use orana_transport::routing::{ResponseHead, Routes, route};
@@ -25,7 +25,7 @@ const VOTE_TIMEOUT: Duration = Duration::from_secs(20);
 const VOTE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A removed member still answers, so that the operator learns of its removal.
-pub(super) fn add_routes(router: Routes, member: &MemberHandle) -> Routes {
+pub(crate) fn add_routes(router: Routes, member: &MemberHandle) -> Routes {
     let add = route(AdminOrServerUser, add_member)
         .or_status(StatusCode::ACCEPTED)
         .head(|addition| ResponseHead {

@@ -26,12 +26,11 @@ use orana_transport::http::read_body;
 use serde::Deserialize;
 use tokio::sync::watch;
 
-use super::document_topic::DocumentTopic;
-use super::event_topic::{NodeWatches, Topic};
-use super::instance_server::{InstanceServer, NamespaceQuery, ReportedIdentity};
-use super::open_streams::StreamEntry;
-use super::operator;
-use super::shared_lease::LeaseBinding;
+use crate::document_topic::DocumentTopic;
+use crate::event_topic::{NodeWatches, Topic};
+use crate::instance_server::{InstanceServer, NamespaceQuery, ReportedIdentity};
+use crate::open_streams::StreamEntry;
+use crate::shared_lease::LeaseBinding;
 
 /// Maximum number of topics of one request.
 const MAX_TOPICS: usize = 10_000;
@@ -49,7 +48,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The parameters of a request.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct EventQuery {
+pub(crate) struct EventQuery {
     /// Such as `service:shop`, with commas between them.
     topics: Option<String>,
     /// Whether events have the name of their topic, and contain only the changes of a list.
@@ -102,7 +101,7 @@ struct DueEvents {
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
 )]
-pub(super) async fn subscribe_to_topics(
+pub(crate) async fn subscribe_to_topics(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
     headers: HeaderMap,
@@ -112,8 +111,9 @@ pub(super) async fn subscribe_to_topics(
         .get("last-event-id")
         .and_then(|id| id.to_str().ok()?.parse().ok());
     let names = query.topics.as_deref().unwrap_or_default();
-    if !query.deltas && names.split(',').any(operator::events::has_topic) {
-        return operator::events::subscribe(&server.api, server.caller.clone(), names, last);
+    let operator_topics = &server.api.operator_topics;
+    if !query.deltas && names.split(',').any(|name| operator_topics.includes(name)) {
+        return operator_topics.stream(server.caller.clone(), names, last);
     }
     server.catch_up_with(last).await?;
     let is_behind = server.is_behind(last);
@@ -158,7 +158,7 @@ pub(super) async fn subscribe_to_topics(
         (status = 200, description = "Server-sent events.", body = String, content_type = "text/event-stream"),
     ),
 )]
-pub(super) async fn watch_revisions(
+pub(crate) async fn watch_revisions(
     server: InstanceServer,
     query: Result<Query<EventQuery>, QueryRejection>,
     body: Body,

@@ -14,7 +14,7 @@ use orana_transport::ApiError;
 const MAX_STATS: usize = 1000;
 const MAX_SOURCE_BYTES: usize = 1000;
 
-pub(super) async fn import_stats(
+pub(crate) async fn import_stats(
     member: &MemberHandle,
     caller: &Caller,
     request: ImportStats,

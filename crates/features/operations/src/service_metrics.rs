@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::{Operations, ServiceGauges, ServiceMetrics};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_api::overview::OpenProblemKind;
-use orana_operations::{Operations, ServiceGauges, ServiceMetrics};
 use orana_transport::ApiError;
 
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -27,7 +27,7 @@ const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
         content_type = "text/plain",
     )),
 )]
-pub(in crate::protocol::api) async fn service_metrics(
+pub(crate) async fn service_metrics(
     State(operations): State<Arc<Operations>>,
     Extension(caller): Extension<Caller>,
 ) -> Result<Response, ApiError> {

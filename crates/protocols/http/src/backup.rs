@@ -27,14 +27,14 @@ const MAX_IDLE_TIME: Duration = Duration::from_secs(30);
 
 /// The state of the route.
 #[derive(Clone)]
-pub(super) struct BackupSource {
+pub(crate) struct BackupSource {
     member: MemberHandle,
     /// A member sends one backup at a time.
     permit: Arc<Semaphore>,
 }
 
 impl BackupSource {
-    pub(super) fn new(member: MemberHandle) -> BackupSource {
+    pub(crate) fn new(member: MemberHandle) -> BackupSource {
         BackupSource {
             member,
             permit: Arc::new(Semaphore::new(1)),
@@ -44,7 +44,7 @@ impl BackupSource {
 
 /// Sends a backup of all data.
 #[utoipa::path(get, path = "/v1/backup", responses((status = 200, description = "A file for `orana backup restore`.", body = BinaryBody, content_type = "application/octet-stream")))]
-pub(super) async fn get_backup(
+pub(crate) async fn get_backup(
     State(source): State<BackupSource>,
     Extension(caller): Extension<Caller>,
 ) -> Result<Response, ApiError> {

@@ -1,55 +1,13 @@
-//! The HTTP API: all routes below `/v1` with their roles, the health checks, the metrics and the console.
-//!
-//! `routing/` builds the router and its OpenAPI document. `operator/` and `cluster.rs` have the routes whose
-//! requests are structs of `orana-api`. The handlers for applications, which this file lists, read their requests
-//! themselves, because they wait for changes or stream.
+//! Tells the HTTP ports how to treat the paths of the API and the console, which adapters and features share.
 
-mod backup;
-mod cluster;
-mod console;
-mod document_topic;
-mod documents;
-mod event_topic;
-mod events;
-mod granted_leases;
-mod imported_stats;
-mod imports;
-mod instance_list;
-mod instance_server;
-mod instances;
-mod interfaces;
-mod limits;
-mod new_instance;
-mod open_streams;
-mod operator;
-mod shared_lease;
-mod sites;
-
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::State;
-use axum::http::{Method, Uri, header};
+use axum::http::{Method, Uri};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use orana_access::Role::{Client, Operator, Reader, Viewer};
-use orana_access::{AccessDenied, Caller, ProtocolKind};
-use orana_api::status::{GetStatus, ServerStatus};
-use orana_member::MemberHandle;
-use orana_member::panic_policy::spawn_blocking;
-use orana_operations::Operations;
+use orana_access::Role::Viewer;
+use orana_access::{AccessDenied, ProtocolKind};
+use orana_protocol_http::LIVE;
 use orana_transport::ApiError;
-use orana_transport::http::{HttpProtocol, PathAccess, PathPrefix, RequestGuard, is_read, unavailable};
-use orana_transport::routing::{ApiRouter, RequestCheck, RouteAccess, Routes, route};
+use orana_transport::http::{HttpProtocol, PathAccess, is_read, unavailable};
 use orana_transport::scheduler::RequestPriority;
-use utoipa_axum::routes;
-
-pub(crate) use imports::CopyTranslators;
-pub(crate) use instance_server::InstanceApi;
-pub(crate) use open_streams::OpenStreams;
-
-const METRICS_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-const LIVE: &str = "live\n";
 
 /// Serves all paths that no other protocol adapter has.
 pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
@@ -65,20 +23,6 @@ pub(crate) const PROTOCOL: HttpProtocol = HttpProtocol {
     reject,
     respond_when_down,
 };
-
-/// Reads the state of the member and its protocol adapters.
-type StatusReader = Arc<dyn Fn() -> ServerStatus + Send + Sync>;
-
-/// What the routes work on.
-pub(crate) struct ApiParts {
-    pub(crate) operations: Arc<Operations>,
-    pub(crate) instances: Arc<InstanceApi>,
-    pub(crate) guard: RequestGuard,
-    pub(crate) prefix: PathPrefix,
-    pub(crate) status: StatusReader,
-    /// Renders the metrics in the format of OpenMetrics. It blocks.
-    pub(crate) metrics: Arc<dyn Fn() -> String + Send + Sync>,
-}
 
 /// A path that this function does not know needs a viewer, so a new page is closed by default.
 fn path_access(_: &Method, path: &str) -> PathAccess {
@@ -141,106 +85,14 @@ fn respond_when_down(path: &str, reason: &str) -> Response {
     }
 }
 
-/// The routes of a running server.
-pub(crate) fn routes(parts: ApiParts) -> Router {
-    let member = parts.instances.catalog.member().clone();
-    let administrators = RouteAccess::AdminOrServerUser;
-    let backups = backup::BackupSource::new(member.clone());
-    let own = Routes::default()
-        .add(&parts.status, route(Viewer, status))
-        .add_handlers(&backups, administrators, routes!(backup::get_backup))
-        .add(&member, route(administrators, imported_stats::import_stats));
-    let own = add_application_routes(cluster::add_routes(own, &member), &parts.instances);
-    let mut features = operator::add_routes(Routes::default(), &parts.operations);
-    features = sites::add_routes(features, &parts.operations);
-    features = features.add_handlers(
-        &parts.instances,
-        RouteAccess::RoleButNoGuest(Viewer),
-        routes!(operator::audit_stream::follow_audit),
-    );
-    features = features.add_handlers(
-        &parts.operations,
-        Viewer,
-        routes!(operator::service_metrics::service_metrics),
-    );
-    let check: Arc<dyn RequestCheck> = Arc::new(operator::CheckedOperations(parts.operations.clone()));
-    let api = ApiRouter::new(parts.instances.limits.exports.clone(), parts.guard)
-        .mount(own, None)
-        .mount(features, Some(&check))
-        .finish();
-
-    let metrics = move || metrics(parts.metrics);
-    Router::new()
-        .route("/health/live", get(async || LIVE))
-        .route("/health/ready", get(ready))
-        .route("/health/writable", get(writable))
-        .route("/metrics", get(metrics))
-        .with_state(member)
-        .merge(api.clone())
-        .fallback_service(console::pages(api, parts.operations, parts.prefix))
-}
-
-fn add_application_routes(router: Routes, on: &Arc<InstanceApi>) -> Routes {
-    let importers = || RouteAccess::RoleEverywhere(Operator);
-    router
-        .add_handlers(on, Client, routes!(instances::register))
-        .add_handlers(on, Client, routes!(instances::renew))
-        .add_handlers(on, Client, routes!(instances::deregister))
-        .add_handlers(on, Reader, routes!(instance_list::list))
-        .add_handlers(on, Viewer, routes!(interfaces::list))
-        .add_handlers(on, Viewer, routes!(instances::list_members))
-        .add_handlers(
-            on,
-            Viewer,
-            routes!(events::subscribe_to_topics, events::watch_revisions),
-        )
-        .add_handlers(on, Client, routes!(shared_lease::grant))
-        .add_handlers(on, Client, routes!(shared_lease::renew, shared_lease::revoke))
-        .add_handlers(on, Reader, routes!(documents::get))
-        .add_handlers(on, Client, routes!(documents::put, documents::delete))
-        .add_handlers(on, importers(), routes!(imports::copy))
-        .add_handlers(
-            on,
-            importers(),
-            routes!(imports::read_checkpoint, imports::write_checkpoint),
-        )
-}
-
-async fn status(read: &StatusReader, _: &Caller, _: GetStatus) -> Result<ServerStatus, ApiError> {
-    Ok(read())
-}
-
-async fn metrics(render: Arc<dyn Fn() -> String + Send + Sync>) -> Response {
-    match spawn_blocking(move || render()).await {
-        Ok(text) => ([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response(),
-        Err(error) => unavailable(error),
-    }
-}
-
-/// `/health/ready`: all ports serve, and this member does not leave its clients to the others.
-async fn ready(State(member): State<MemberHandle>) -> Response {
-    match member.reason_not_ready() {
-        None => "ready\n".into_response(),
-        Some(reason) => unavailable(reason),
-    }
-}
-
-/// `/health/writable`: clients can write.
-async fn writable(State(member): State<MemberHandle>) -> Response {
-    match member.check_writable() {
-        Ok(()) => "writable\n".into_response(),
-        Err(reason) => unavailable(reason),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use std::sync::OnceLock;
+    use std::sync::{Arc, OnceLock};
     use std::time::Duration;
 
     use orana_member::StartProgress;
     use orana_transport::admission::{Admission, ClientListener, HostCapacity, PortKind, TransportSettings};
-    use orana_transport::http::{HttpSite, serve};
+    use orana_transport::http::{HttpSite, PathPrefix, RequestGuard, serve};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
     use tokio::sync::watch;

@@ -22,8 +22,8 @@ use sha1::{Digest, Sha1};
 use subtle::ConstantTimeEq;
 use tokio::sync::Notify;
 
-use super::instance_server::{InstanceServer, decode_path};
-use super::new_instance::parse_ttl;
+use crate::instance_server::{InstanceServer, decode_path};
+use crate::new_instance::parse_ttl;
 
 const MAX_RETRY_SECONDS: u32 = 3;
 /// How often a binding looks whether quorum has been restored.
@@ -32,7 +32,7 @@ const PATH_PREFIX: &str = "/v1/leases/";
 
 /// The right to use a lease: its id and its secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LeaseToken {
+pub(crate) struct LeaseToken {
     id: LeaseId,
     secret: u128,
 }
@@ -56,13 +56,13 @@ impl LeaseToken {
     }
 
     /// Parses the field or parameter `lease`.
-    pub(super) fn from_field(path: &str) -> Result<LeaseToken, ApiError> {
+    pub(crate) fn from_field(path: &str) -> Result<LeaseToken, ApiError> {
         LeaseToken::from_path(path)
             .ok_or_else(|| ApiError::field("lease", "expected the path of a lease from `POST /v1/leases`"))
     }
 
     /// The lease, if it still exists. Another member may have granted it a moment ago.
-    pub(super) async fn find(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
+    pub(crate) async fn find(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
         if self.exists(server).await? {
             Ok(self.id)
         } else {
@@ -72,7 +72,7 @@ impl LeaseToken {
 
     /// As [`LeaseToken::find`], but also a lease that only a minority can have. The log must know what its client
     /// has ended, or the merge would bring it back.
-    pub(super) async fn find_to_end(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
+    pub(crate) async fn find_to_end(self, server: &InstanceServer) -> Result<LeaseId, ApiError> {
         if self.exists(server).await? {
             return Ok(self.id);
         }
@@ -122,16 +122,16 @@ fn unknown_lease() -> ApiError {
 }
 
 /// Binds a lease to a stream of events. If the client drops the stream, its connection counts as lost.
-pub(super) struct LeaseBinding {
+pub(crate) struct LeaseBinding {
     member: MemberHandle,
-    pub(super) lease: LeaseId,
+    pub(crate) lease: LeaseId,
     holder: Arc<StreamHolder>,
     /// False while the lease has no deadline here, because another member of a minority has granted it.
     is_attached: bool,
     /// A claim needs the log, so it waits for the end of an outage.
     is_claimed: bool,
     /// Set if the server has ended the stream.
-    pub(super) is_released: bool,
+    pub(crate) is_released: bool,
     /// A proxy closes connections for its own reasons.
     is_proxied: bool,
     host: std::net::IpAddr,
@@ -142,7 +142,7 @@ pub(super) struct LeaseBinding {
 struct StreamHolder(Notify);
 
 impl LeaseBinding {
-    pub(super) async fn new(server: &InstanceServer, path: &str) -> Result<LeaseBinding, ApiError> {
+    pub(crate) async fn new(server: &InstanceServer, path: &str) -> Result<LeaseBinding, ApiError> {
         let lease = LeaseToken::from_field(path)?.find(server).await?;
         let mut binding = LeaseBinding {
             member: server.member().clone(),
@@ -175,7 +175,7 @@ impl LeaseBinding {
     }
 
     /// Waits until the lease has ended, or must be renewed at another member. Cancel safe.
-    pub(super) async fn ended(&mut self) {
+    pub(crate) async fn ended(&mut self) {
         while !self.is_claimed {
             let is_notified = tokio::time::timeout(CLAIM_INTERVAL, self.holder.0.notified())
                 .await
@@ -229,7 +229,7 @@ impl LeaseHolder for StreamHolder {
     request_body = LeaseRequest,
     responses((status = 201, description = "The lease.", body = GrantedLease)),
 )]
-pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
+pub(crate) async fn grant(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let ttl = match &*read_body(body).await? {
         b"" => parse_ttl(None)?,
         body => {
@@ -293,7 +293,7 @@ pub(super) async fn grant(server: InstanceServer, body: Body) -> Result<Response
         ),
     )),
 )]
-pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
+pub(crate) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Response, ApiError> {
     server.member().check_renewals()?;
     let token = token_in(path)?;
     let is_renewed = token.exists(&server).await? && server.member().renew_lease(token.id, Instant::now())?;
@@ -324,7 +324,7 @@ pub(super) async fn renew(server: InstanceServer, path: LeasePath) -> Result<Res
     params(("lease" = String, Path)),
     responses((status = 204, description = "The lease was revoked.")),
 )]
-pub(super) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
+pub(crate) async fn revoke(server: InstanceServer, path: LeasePath) -> Result<StatusCode, ApiError> {
     let lease = token_in(path)?.find_to_end(&server).await?;
     match server.propose_for_lease(CommandAction::Revoke(lease)).await? {
         Ok(_) => Ok(StatusCode::NO_CONTENT),

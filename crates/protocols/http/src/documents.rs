@@ -25,7 +25,7 @@ use orana_transport::http::read_limited_body;
 use orana_wire::nacos::content_md5;
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
+use crate::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
 
 /// Limits the number of directories that one request creates.
 const MAX_LEVELS: usize = 16;
@@ -37,26 +37,26 @@ const ANY_VERSION: i32 = -1;
 /// The parameters of a `PUT`.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
-pub(super) struct WriteCondition {
+pub(crate) struct WriteCondition {
     /// The write is rejected unless the document has this version.
     version: Option<i32>,
 }
 
 /// Whether a directory of a registry has documents, and is no interface.
-pub(super) fn is_document_directory(name: &str) -> bool {
+pub(crate) fn is_document_directory(name: &str) -> bool {
     matches!(name, "config" | "mapping" | "metadata")
 }
 
 /// A document that a request names.
-pub(super) struct Document {
-    pub(super) path: Arc<str>,
+pub(crate) struct Document {
+    pub(crate) path: Arc<str>,
     /// The config that it is. Outside `public`, every document is one, as it is for Dubbo with Nacos.
-    pub(super) config: Option<ConfigId>,
+    pub(crate) config: Option<ConfigId>,
 }
 
 impl Document {
     /// Checks the path, and that the caller may read it. `field` is the part of the request that names it.
-    pub(super) fn find(server: &InstanceServer, field: &str, text: &str) -> Result<Document, ApiError> {
+    pub(crate) fn find(server: &InstanceServer, field: &str, text: &str) -> Result<Document, ApiError> {
         let path: Arc<str> = format!("/{}", text.trim_start_matches('/')).into();
         let namespace = server.namespace()?;
         if !namespace.is_public() {
@@ -85,12 +85,12 @@ impl Document {
     }
 
     /// Its path in the tree, if it has one.
-    pub(super) fn node(&self) -> Option<&str> {
+    pub(crate) fn node(&self) -> Option<&str> {
         self.record().is_none().then_some(&self.path)
     }
 
     /// The command that has last changed it; 0 if it does not exist.
-    pub(super) fn revision(&self, state: &State) -> i64 {
+    pub(crate) fn revision(&self, state: &State) -> i64 {
         match self.record() {
             Some(id) => id.record_changed(state).map_or(0, |zxid| zxid.0),
             None => state.node(&self.path).map_or(0, |node| node.stat().mzxid.0),
@@ -98,7 +98,7 @@ impl Document {
     }
 
     /// The version for all clients.
-    pub(super) fn read(&self, state: &State) -> StoredDocument {
+    pub(crate) fn read(&self, state: &State) -> StoredDocument {
         let stored = match self.record() {
             Some(id) => Config::read(state, id).ok().and_then(|config| {
                 // A record does not count its changes, but its latest command identifies a version just as well.
@@ -142,7 +142,7 @@ impl Document {
     params(("path" = String, Path), NamespaceQuery),
     responses((status = 200, description = "The document.", body = StoredDocument)),
 )]
-pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
+pub(crate) async fn get(server: InstanceServer, path: PathName) -> Result<Json<StoredDocument>, ApiError> {
     let document = Document::find(&server, "path", &decode_path(path)?)?;
     Ok(Json(server.member().read(|state| document.read(state))))
 }
@@ -156,7 +156,7 @@ pub(super) async fn get(server: InstanceServer, path: PathName) -> Result<Json<S
     request_body(content = String, content_type = "text/plain"),
     responses((status = 204, description = "The document was written.")),
 )]
-pub(super) async fn put(
+pub(crate) async fn put(
     server: InstanceServer,
     path: PathName,
     query: Result<Query<WriteCondition>, QueryRejection>,
@@ -182,7 +182,7 @@ pub(super) async fn put(
     params(("path" = String, Path), NamespaceQuery),
     responses((status = 204, description = "The document was deleted.")),
 )]
-pub(super) async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
+pub(crate) async fn delete(server: InstanceServer, path: PathName) -> Result<StatusCode, ApiError> {
     let document = Document::find(&server, "path", &decode_path(path)?)?;
     document.check_writing(&server.caller)?;
     match &document.config {

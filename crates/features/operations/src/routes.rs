@@ -1,27 +1,23 @@
 //! The routes for operators. Each line names the role and the operation; method and path follow from the type
 //! of the operation's request.
 
-pub(super) mod audit_stream;
-pub(super) mod events;
-mod namespaces;
-pub(super) mod service_metrics;
-
 use std::sync::Arc;
 
 use axum::http::StatusCode;
 use orana_access::Caller;
-use orana_access::Role::{Admin, Operator, Viewer};
+use orana_access::Role::{Admin, Operator, Reader, Viewer};
 use orana_api::configs::MAX_CONFIG_BYTES;
+use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::{BoxFuture, Secret};
-use orana_operations::Operations;
 use orana_transport::ApiError;
-use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDrainer};
+use orana_transport::routing::RouteAccess::{AdminOrServerUser, Public, RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
 use orana_transport::routing::{RequestCheck, RequestScope, ResponseHead, Routes, route};
+use utoipa_axum::routes;
 
-pub(super) struct CheckedOperations(pub(super) Arc<Operations>);
+use crate::Operations;
 
-impl RequestCheck for CheckedOperations {
+impl RequestCheck for Operations {
     fn admit<'a>(
         &'a self,
         caller: &'a Caller,
@@ -29,23 +25,28 @@ impl RequestCheck for CheckedOperations {
         is_change: bool,
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
-            self.0.prepare_request(is_change).await?;
-            self.0
-                .check_namespaces(caller, &scope.namespaces, &scope.services)
+            self.prepare_request(is_change).await?;
+            self.check_namespaces(caller, &scope.namespaces, &scope.services)
                 .await?;
             Ok(())
         })
     }
 }
 
-pub(super) fn add_routes(mut router: Routes, operations: &Arc<Operations>) -> Routes {
-    for add_topic in [
-        inventory, drains, configs, rollouts, changes, monitoring, incidents, accounts,
-    ] {
-        router = add_topic(router, operations);
+impl Operations {
+    /// The routes of all operations.
+    pub fn routes(self: &Arc<Self>) -> Routes {
+        let mut router = Routes::default();
+        for add_topic in [
+            inventory, drains, configs, rollouts, changes, monitoring, incidents, accounts, namespaces, sites,
+        ] {
+            router = add_topic(router, self);
+        }
+        router
+            .add(self, route(Public, explain_problem))
+            .add_handlers(self, RoleButNoGuest(Viewer), routes!(crate::audit_stream::follow_audit))
+            .add_handlers(self, Viewer, routes!(crate::service_metrics::service_metrics))
     }
-    router = namespaces::add_routes(router, operations);
-    router.add(operations, route(Public, explain_problem))
 }
 
 fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
@@ -286,4 +287,32 @@ async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProble
         _ => return Err(ApiError::not_found("unknown kind of problem")),
     };
     Ok(ProblemHint { hint: hint.to_owned() })
+}
+
+fn namespaces(router: Routes, on: &Arc<Operations>) -> Routes {
+    let create = route(RoleEverywhere(Operator), Operations::create_namespace).creates();
+    let import = route(Operator, Operations::import_configs).body_limit(MAX_IMPORT_BYTES);
+    router
+        .add(on, route(Viewer, Operations::list_namespaces))
+        .add(on, create)
+        .add(on, route(RoleEverywhere(Operator), Operations::change_namespace))
+        .add(on, route(RoleEverywhere(Operator), Operations::delete_namespace))
+        .add(on, import)
+        .add(on, route(Operator, Operations::export_configs))
+        .add(on, route(Operator, Operations::clone_configs))
+        .add(on, route(RoleButNoGuest(Viewer), Operations::compare_namespaces))
+}
+fn sites(router: Routes, on: &Arc<Operations>) -> Routes {
+    router
+        .add(on, route(Viewer, Operations::list_sites))
+        .add(on, route(AdminOrServerUser, Operations::add_site))
+        .add(on, route(AdminOrServerUser, Operations::remove_site))
+        .add(on, route(RoleButNoGuest(Reader), Operations::read_offer))
+        .add(on, route(RoleButNoGuest(Reader), Operations::report_drains))
+        .add(on, route(RoleEverywhere(Operator), Operations::forget_follower))
+        .add(
+            on,
+            route(RoleEverywhere(Operator), Operations::start_site_drain).creates(),
+        )
+        .add(on, route(Viewer, Operations::preview_site_drain))
 }

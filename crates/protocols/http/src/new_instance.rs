@@ -11,7 +11,7 @@ use orana_state::{InstanceKind, InstanceRecord, ServiceDirectory, kind_of_metada
 use orana_transport::ApiError;
 use orana_transport::units::parse_duration;
 
-use super::shared_lease::LeaseToken;
+use crate::shared_lease::LeaseToken;
 
 const DEFAULT_TTL: Duration = Duration::from_secs(15);
 const TTL_LIMITS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
@@ -21,7 +21,7 @@ const WEIGHT_LIMITS: RangeInclusive<f64> = 0.0..=1_000_000.0;
 const MAX_NAME_CHARS: usize = 1000;
 
 /// The directory of a service. `field` is the part of the request that names it.
-pub(super) fn service_directory(field: &str, service: &str) -> Result<ServiceDirectory, ApiError> {
+pub(crate) fn service_directory(field: &str, service: &str) -> Result<ServiceDirectory, ApiError> {
     if service.starts_with('/') {
         return dubbo_directory(field, service);
     }
@@ -46,7 +46,7 @@ fn dubbo_directory(field: &str, directory: &str) -> Result<ServiceDirectory, Api
 }
 
 /// Names are parts of paths that ZooKeeper clients can read.
-pub(super) fn check_name(field: &str, name: &str) -> Result<(), ApiError> {
+pub(crate) fn check_name(field: &str, name: &str) -> Result<(), ApiError> {
     let problem = if name.is_empty() {
         "a name cannot be empty"
     } else if name.chars().count() > MAX_NAME_CHARS {
@@ -60,18 +60,18 @@ pub(super) fn check_name(field: &str, name: &str) -> Result<(), ApiError> {
 }
 
 /// An [`InstanceRequest`] whose values are valid.
-pub(super) struct NewInstance {
+pub(crate) struct NewInstance {
     /// As in the request.
-    pub(super) service_name: String,
-    pub(super) directory: ServiceDirectory,
-    pub(super) id: String,
-    pub(super) kind: InstanceKind,
-    pub(super) record: InstanceRecord,
-    pub(super) owner: InstanceOwner,
+    pub(crate) service_name: String,
+    pub(crate) directory: ServiceDirectory,
+    pub(crate) id: String,
+    pub(crate) kind: InstanceKind,
+    pub(crate) record: InstanceRecord,
+    pub(crate) owner: InstanceOwner,
 }
 
 /// Decides how long an instance exists.
-pub(super) enum InstanceOwner {
+pub(crate) enum InstanceOwner {
     Ttl(Duration),
     /// A lease of several instances, and its path.
     SharedLease(String, LeaseToken),
@@ -79,7 +79,7 @@ pub(super) enum InstanceOwner {
 }
 
 impl NewInstance {
-    pub(super) fn new(request: InstanceRequest) -> Result<NewInstance, ApiError> {
+    pub(crate) fn new(request: InstanceRequest) -> Result<NewInstance, ApiError> {
         let directory = service_directory("service", &request.service)?;
         let owner = InstanceOwner::new(&request)?;
         let is_dubbo_directory = tree::category_of_directory(&directory.path).is_some();
@@ -140,7 +140,7 @@ impl InstanceOwner {
     }
 }
 
-pub(super) fn parse_ttl(ttl: Option<&str>) -> Result<Duration, ApiError> {
+pub(crate) fn parse_ttl(ttl: Option<&str>) -> Result<Duration, ApiError> {
     let ttl = ttl.map_or(Ok(DEFAULT_TTL), |ttl| parse_duration(ttl, &TTL_LIMITS));
     ttl.map_err(|expected| ApiError::field("ttl", format_args!("expected {expected}")))
 }

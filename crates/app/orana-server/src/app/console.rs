@@ -11,8 +11,8 @@ use axum::{Extension, Router};
 use orana_access::{Caller, ProtocolKind};
 use orana_api::client::ApiClient;
 use orana_api::configs::MAX_CONFIG_BYTES;
+use orana_catalog::Catalog;
 use orana_console::ConsoleContext;
-use orana_operations::Operations;
 use orana_transport::ApiError;
 use orana_transport::http::{PathPrefix, read_limited_body};
 
@@ -24,16 +24,12 @@ const MAX_LOGIN_BYTES: usize = 8 << 10;
 #[derive(Clone)]
 struct ConsoleBackend {
     api: Router,
-    operations: Arc<Operations>,
+    catalog: Arc<Catalog>,
     prefix: PathPrefix,
 }
 
-pub(super) fn pages(api: Router, operations: Arc<Operations>, prefix: PathPrefix) -> MethodRouter {
-    any(serve).with_state(ConsoleBackend {
-        api,
-        operations,
-        prefix,
-    })
+pub(super) fn pages(api: Router, catalog: Arc<Catalog>, prefix: PathPrefix) -> MethodRouter {
+    any(serve).with_state(ConsoleBackend { api, catalog, prefix })
 }
 
 async fn serve(
@@ -59,8 +55,8 @@ async fn serve(
         is_limited: caller.bindings().iter().any(|binding| !binding.scopes.is_empty()),
         is_encrypted: caller.origin().is_encrypted,
         prefix: backend.prefix.0,
-        site: backend.operations.site().map(str::to_owned),
-        revision: backend.operations.revision(),
+        site: backend.catalog.site().map(str::to_owned),
+        revision: backend.catalog.revision(),
         now: orana_member::wall_time(),
     };
     Ok(orana_console::serve(context, &head, &body).await)

@@ -20,17 +20,18 @@ use orana_wire::eureka::{DocumentFormat, InstanceInfo, decode_registration};
 use orana_wire::nacos::Instance;
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, PathName, decode_path};
-use super::shared_lease::LeaseToken;
+use crate::instance_server::{InstanceServer, PathName, decode_path};
+use crate::shared_lease::LeaseToken;
 
 const MAX_CHECKPOINT_BYTES: usize = 4 << 20;
 const MAX_SOURCE_CHARS: usize = 1000;
 
 /// How the protocol adapters of other protocols make a registration of an instance in another registry.
-pub(crate) struct CopyTranslators {
+pub struct CopyTranslators {
     /// Takes namespace and service.
-    pub(crate) nacos: fn(&str, &str, Instance, LeaseId) -> Result<NewRegistration, String>,
-    pub(crate) eureka: fn(&InstanceInfo, LeaseId) -> NewRegistration,
+    pub nacos: fn(&str, &str, Instance, LeaseId) -> Result<NewRegistration, String>,
+    /// Translates a Eureka instance.
+    pub eureka: fn(&InstanceInfo, LeaseId) -> NewRegistration,
 }
 
 /// What has become of one copy.
@@ -49,7 +50,7 @@ enum CopyOutcome {
     request_body = CopyRequest,
     responses((status = 200, description = "The result.", body = CopyResponse)),
 )]
-pub(super) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
+pub(crate) async fn copy(server: InstanceServer, body: Body) -> Result<Json<CopyResponse>, ApiError> {
     let request: CopyRequest = serde_json::from_slice(&read_body(body).await?).map_err(|error| {
         let detail = format!("the body is not a list of copies: {error}");
         ApiError::of_status(StatusCode::BAD_REQUEST, detail)
@@ -153,7 +154,7 @@ fn checkpoint_source(source: PathName) -> Result<String, ApiError> {
         (status = 200, description = "The checkpoint.", body = BinaryBody, content_type = "application/octet-stream"),
     ),
 )]
-pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
+pub(crate) async fn read_checkpoint(server: InstanceServer, source: PathName) -> Result<Response, ApiError> {
     let source = checkpoint_source(source)?;
     server.catalog().catch_up().await?;
     let checkpoint = server.member().read(|state| {
@@ -177,7 +178,7 @@ pub(super) async fn read_checkpoint(server: InstanceServer, source: PathName) ->
     request_body(content = BinaryBody, content_type = "application/octet-stream"),
     responses((status = 204, description = "The checkpoint was written.")),
 )]
-pub(super) async fn write_checkpoint(
+pub(crate) async fn write_checkpoint(
     server: InstanceServer,
     source: PathName,
     body: Body,

@@ -27,7 +27,7 @@ struct LeaseOwners {
 }
 
 impl GrantedLeases {
-    pub(super) fn check_room(&self, member: &MemberHandle, address: IpAddr, now: Instant) -> Result<(), ApiError> {
+    pub(crate) fn check_room(&self, member: &MemberHandle, address: IpAddr, now: Instant) -> Result<(), ApiError> {
         let limit = usize::try_from(member.state_usage().max_bytes / STATE_BYTES_FOR_EACH_LEASE).unwrap_or(usize::MAX);
         let limit = limit.max(MIN_LEASES);
         let mut owners = self.0.lock();
@@ -48,7 +48,7 @@ impl GrantedLeases {
         )))
     }
 
-    pub(super) fn insert(&self, address: IpAddr, lease: LeaseId) {
+    pub(crate) fn insert(&self, address: IpAddr, lease: LeaseId) {
         self.0.lock().by_address.entry(address).or_default().push(lease);
     }
 }

@@ -23,9 +23,9 @@ use orana_transport::member_addresses::{self, AdvertisedPort};
 use orana_transport::units::format_duration;
 use serde::Deserialize;
 
-use super::instance_server::{InstanceServer, NamespaceQuery, decode_path};
-use super::new_instance::{InstanceOwner, NewInstance, check_name};
-use super::shared_lease::LeaseToken;
+use crate::instance_server::{InstanceServer, NamespaceQuery, decode_path};
+use crate::new_instance::{InstanceOwner, NewInstance, check_name};
+use crate::shared_lease::LeaseToken;
 
 /// The service and the id in the path of a request.
 type InstancePath = Result<Path<(String, String)>, PathRejection>;
@@ -34,7 +34,7 @@ type InstancePath = Result<Path<(String, String)>, PathRejection>;
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(rename_all = "kebab-case")]
-pub(super) struct DeregisterQuery {
+pub(crate) struct DeregisterQuery {
     /// Whether the client will use the lease for other instances.
     #[serde(default)]
     keep_lease: bool,
@@ -58,7 +58,7 @@ pub(super) struct DeregisterQuery {
         (status = 201, description = "The instance is new.", body = RegisteredInstance),
     ),
 )]
-pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
+pub(crate) async fn register(server: InstanceServer, body: Body) -> Result<Response, ApiError> {
     let mut instance = NewInstance::new(InstanceRequest::decode(&read_body(body).await?)?)?;
     let namespace = server.namespace()?;
     let query = if namespace.is_public() {
@@ -110,7 +110,7 @@ pub(super) async fn register(server: InstanceServer, body: Body) -> Result<Respo
     params(("service" = String, Path), ("id" = String, Path), NamespaceQuery),
     responses((status = 204, description = "The lease was renewed.")),
 )]
-pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
+pub(crate) async fn renew(server: InstanceServer, path: InstancePath) -> Result<StatusCode, ApiError> {
     let key = instance_key(&server, path)?;
     server.member().check_renewals()?;
     let catalog = server.catalog();
@@ -146,7 +146,7 @@ pub(super) async fn renew(server: InstanceServer, path: InstancePath) -> Result<
     params(("service" = String, Path), ("id" = String, Path), NamespaceQuery, DeregisterQuery),
     responses((status = 204, description = "The instance was removed.")),
 )]
-pub(super) async fn deregister(
+pub(crate) async fn deregister(
     server: InstanceServer,
     path: InstancePath,
     query: Result<Query<DeregisterQuery>, QueryRejection>,
@@ -194,7 +194,7 @@ pub(super) async fn deregister(
     operation_id = "list_members",
     responses((status = 200, description = "The members.", body = HttpMemberList)),
 )]
-pub(super) async fn list_members(server: InstanceServer) -> Json<HttpMemberList> {
+pub(crate) async fn list_members(server: InstanceServer) -> Json<HttpMemberList> {
     let member = server.member();
     Json(HttpMemberList {
         members: member_addresses::addresses(member, AdvertisedPort::Api),

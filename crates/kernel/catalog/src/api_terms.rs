@@ -1,0 +1,37 @@
+//! Translates the kernel's types into those of the HTTP API, so that all routes use the same words for them.
+
+use orana_api::cluster;
+use orana_api::status::ProvisionalChanges;
+use orana_member::membership::MemberRole;
+use orana_member::{MemberHandle, StateCheck, wall_time};
+
+/// The role of a member in answers of the API.
+pub fn describe_member_role(role: MemberRole) -> cluster::MemberRole {
+    match role {
+        MemberRole::Leader => cluster::MemberRole::Leader,
+        MemberRole::Follower => cluster::MemberRole::Follower,
+        MemberRole::Learner => cluster::MemberRole::Learner,
+    }
+}
+
+/// The result of a member's digest comparison in answers of the API.
+pub fn describe_state_check(check: StateCheck) -> cluster::StateCheck {
+    match check {
+        StateCheck::Unchecked => cluster::StateCheck::Unchecked,
+        StateCheck::Matches => cluster::StateCheck::Matches,
+        StateCheck::Disputed => cluster::StateCheck::Disputed,
+        StateCheck::Outvoted => cluster::StateCheck::Outvoted,
+    }
+}
+
+/// `None` while the member serves the replicated state.
+pub fn describe_provisional(member: &MemberHandle) -> Option<ProvisionalChanges> {
+    let status = member.provisional_status()?;
+    Some(ProvisionalChanges {
+        duration_ms: (wall_time() - status.since).as_millis() as u64,
+        registrations: status.registrations,
+        deregistrations: status.deregistrations,
+        others_may_lead: status.others_may_lead,
+        merging: status.is_merging,
+    })
+}
