@@ -34,6 +34,7 @@ use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberFailure, MemberHandle, StartError, StartProgress};
+use orana_operations::serve_monitor;
 use orana_protocol_nacos::NacosGrpcListener;
 use orana_tls::TlsError;
 use orana_transport::admission::{Admission, ClientListener, HostCapacity, RpcSupervisor};
@@ -311,7 +312,7 @@ fn accept_clients(
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
-        let service = orana_operations::serve_monitor(adapters.operations.clone(), monitor, &host);
+        let service = serve_monitor(adapters.operations.clone(), monitor, &host);
         let service = service.map_err(|source| bound.error(source))?;
         tasks.spawn_graceful(
             "monitor-listener",

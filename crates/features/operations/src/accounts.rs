@@ -1,6 +1,7 @@
 //! Users, the first administrator, and sessions.
 #![expect(clippy::disallowed_methods, reason = "for administrators, or the caller's account")]
 
+pub(crate) mod audit_stream;
 mod bindings;
 mod groups;
 mod permissions;

@@ -15,7 +15,7 @@ use orana_state::{Permission, State, Zxid, path};
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::governance::ChangedLines;
+use crate::configs::ChangedLines;
 use crate::limits::wait_for_turn;
 use crate::search_words::SearchWords;
 

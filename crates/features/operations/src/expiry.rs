@@ -14,9 +14,8 @@ use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
 use orana_transport::{ApiError, ApiResult};
 
 use crate::Operations;
-use crate::drains::{DrainRecord, drain_id, end_of_drain};
-use crate::governance::drafts;
-use crate::governance::undo::plan_undo;
+use crate::configs::{drafts, plan_undo};
+use crate::deployments::{DrainRecord, drain_id, end_of_drain};
 use crate::operations::record_change;
 
 const INTERVAL: Duration = Duration::from_millis(500);

@@ -7,14 +7,12 @@
 
 mod addresses;
 mod applications;
-mod cautions;
 mod health_cache;
 mod instance_details;
 mod instances;
 mod lookup;
 mod namespaces;
 mod overview;
-mod persistent_instances;
 mod problem_report;
 pub(crate) mod problems;
 mod processes;
@@ -22,15 +20,13 @@ mod related_services;
 mod search;
 mod service_health;
 mod services;
-mod site_policies;
-mod site_reasons;
 mod traffic;
 mod trends;
 mod urgency;
 
 pub(crate) use addresses::{parse_address, runs_at};
-pub(crate) use cautions::hidden_application_caution;
 pub(crate) use health_cache::HealthCache;
+pub(crate) use instances::{owner_of, provider_at, reject_remote, setting_change};
 pub(crate) use lookup::{ServiceRef, find_service, may_read_details, services_in};
 pub(crate) use namespaces::{check_label, check_not_stray};
 pub use problem_report::{ServiceGauges, ServiceMetrics};

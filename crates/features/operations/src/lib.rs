@@ -16,16 +16,14 @@
 
 mod accounts;
 mod audit;
-mod audit_stream;
 mod clients;
-mod drains;
+mod configs;
+mod deployments;
 mod events;
 mod expiry;
 mod fair_share;
 #[cfg(test)]
 mod fixture;
-mod gates;
-mod governance;
 mod health_endpoint;
 mod inventory;
 mod last_changes;
@@ -33,7 +31,6 @@ mod limits;
 mod masking;
 mod members;
 mod metric_history;
-mod monitor;
 mod operations;
 mod paging;
 mod provisional;
@@ -44,16 +41,16 @@ mod self_check;
 mod server_problems;
 mod service_metrics;
 mod sites;
-mod suspects;
 mod topic_stream;
+mod traffic;
 mod tree;
 mod webhooks;
 
 pub use audit::AuditStreamPage;
-pub use governance::ConfigPreload;
+pub use configs::ConfigPreload;
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
-pub use monitor::serve_monitor;
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
 pub use topic_stream::{is_operator_topic, stream_topics};
+pub use traffic::serve_monitor;

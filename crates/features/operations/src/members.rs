@@ -11,11 +11,10 @@ use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::drains::FollowersQuery;
 use crate::events::{DeliveriesQuery, EventQuery, MemberEventsQuery};
 use crate::metric_history::HistoryQuery;
-use crate::monitor::SeriesQuery;
-use crate::sites::LinkStatusQuery;
+use crate::sites::{FollowersQuery, LinkStatusQuery};
+use crate::traffic::SeriesQuery;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LoadReport {

@@ -19,18 +19,19 @@ use orana_transport::{ApiError, ApiResult};
 use tokio::sync::watch;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::drains::{Deregistrations, DrainObservations, FollowerContacts};
+use crate::configs::ConfigTableCache;
+use crate::deployments::{Deregistrations, DrainObservations};
 use crate::events::{DeliveryLog, EventLog, MemberLog, Standing};
-use crate::governance::{ConfigTableCache, RuleCache};
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
-use crate::monitor::{RateCache, SeriesStore};
 use crate::paging::PageSelector;
 use crate::reuse::MAX_REUSE_TIME;
 use crate::server_problems::ProblemStarts;
-use crate::sites::SiteLinks;
+use crate::sites::{FollowerContacts, SiteLinks};
+use crate::traffic::rules::RuleCache;
+use crate::traffic::{RateCache, SeriesStore};
 
 /// How often the event log is asked whether it has enough to write.
 const EVENTS_INTERVAL: Duration = Duration::from_millis(50);

@@ -44,7 +44,11 @@ impl Operations {
         }
         router
             .add(self, route(Public, explain_problem))
-            .add_handlers(self, RoleButNoGuest(Viewer), routes!(crate::audit_stream::follow_audit))
+            .add_handlers(
+                self,
+                RoleButNoGuest(Viewer),
+                routes!(crate::accounts::audit_stream::follow_audit),
+            )
             .add_handlers(self, Viewer, routes!(crate::service_metrics::service_metrics))
     }
 }

@@ -10,9 +10,12 @@ mod connection;
 mod copier;
 mod copy_plan;
 mod follower;
+mod followers;
 mod link_lease;
 mod offer;
 mod offer_log;
+mod policies;
+mod reasons;
 mod settings;
 mod supervisor;
 
@@ -38,6 +41,7 @@ use crate::Operations;
 use crate::operations::record_change;
 
 pub(crate) use self::connection::printable;
+pub(crate) use self::followers::{FollowerContacts, FollowerRecord, FollowersQuery, evaluate};
 pub(crate) use self::settings::MAX_KEEP;
 pub(crate) use self::supervisor::{LinkStatusQuery, SiteLinks};
 

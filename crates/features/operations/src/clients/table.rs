@@ -26,8 +26,8 @@ use super::survey::STALE_AFTER;
 use super::unresolved::ProcessRequests;
 use crate::inventory::{describe_protocol_kind, may_read_details};
 use crate::masking::mask_reason;
-use crate::monitor::is_monitor_interface;
 use crate::search_words::SearchWords;
+use crate::traffic::is_monitor_interface;
 
 /// The clients that the caller may see.
 pub(crate) struct ClientTable {

@@ -19,8 +19,8 @@ use super::processes::describe_process;
 use super::service_health::ServiceHealth;
 use super::{may_read_details, services_in};
 use crate::Operations;
-use crate::monitor::{CallRates, CallTotals, GroupBy};
 use crate::search_words::SearchWords;
+use crate::traffic::{CallRates, CallTotals, GroupBy};
 
 /// An application in one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

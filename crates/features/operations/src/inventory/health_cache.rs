@@ -17,8 +17,8 @@ use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::governance::{RuleIndex, RuleRevisions};
 use crate::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
+use crate::traffic::rules::{RuleIndex, RuleRevisions};
 
 /// The health of further services is computed for each request.
 const MAX_ENTRIES: usize = 100_000;

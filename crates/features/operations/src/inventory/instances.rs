@@ -23,8 +23,8 @@ use super::service_health::ServiceHealth;
 use super::{ServiceRef, find_service, parse_address};
 use crate::Operations;
 use crate::masking::sees_service_secrets;
-use crate::monitor::{CallRates, GroupBy};
 use crate::search_words::SearchWords;
+use crate::traffic::{CallRates, GroupBy};
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.
@@ -49,7 +49,7 @@ fn describe(
     }
 }
 
-pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> ApiResult<&'s Instance> {
+pub(crate) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> ApiResult<&'s Instance> {
     let provider = service.providers().find(|provider| provider.address == *address);
     provider.ok_or_else(|| {
         ApiError::not_found(message!(
@@ -62,7 +62,7 @@ pub(super) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> Ap
 }
 
 /// Only its own site can change or remove an instance.
-pub(super) fn reject_remote(provider: &Instance) -> ApiResult<()> {
+pub(crate) fn reject_remote(provider: &Instance) -> ApiResult<()> {
     let Some(site) = provider.site() else {
         return Ok(());
     };
@@ -76,7 +76,7 @@ pub(super) fn reject_remote(provider: &Instance) -> ApiResult<()> {
 
 /// The service that has the registration of a provider. One that Dubbo 3 maps to an interface is an instance of
 /// its application.
-pub(super) fn owner_of(service: &Service, provider: &Instance) -> ServiceId {
+pub(crate) fn owner_of(service: &Service, provider: &Instance) -> ServiceId {
     if service.instances.iter().any(|own| own.address == provider.address) {
         return service.id.clone();
     }
@@ -108,7 +108,7 @@ fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Compar
 }
 
 /// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
-pub(super) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> ApiResult<SettingChange> {
+pub(crate) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> ApiResult<SettingChange> {
     let weight = request.weight.map(|weight| weight * weight_unit);
     if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
         let cause = message!(

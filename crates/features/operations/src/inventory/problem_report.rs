@@ -24,12 +24,10 @@ use super::{may_read_details, services_in};
 use crate::Operations;
 use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
-use crate::drains::DrainRecord;
+use crate::configs::{find_rules, open_canary_releases, stopped_rollouts};
+use crate::deployments::DrainRecord;
 use crate::events::{self, EventQuery, StoredEvent};
 use crate::fair_share::{Charge, truncate_each, truncate_fairly};
-use crate::governance::canary::open_canary_releases;
-use crate::governance::rollouts::stopped_rollouts;
-use crate::governance::rule_list::find_rules;
 
 /// The events after which an instance is not serving.
 const DEPARTURES: [InstanceEvent; 8] = [

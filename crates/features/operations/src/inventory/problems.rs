@@ -25,16 +25,17 @@ use orana_state::audit::AuditEntry;
 use orana_state::{Address, State};
 use ring::digest;
 
+use self::losses::{Crashes, member_hint, of_reconnects};
+use super::service_health::ServiceHealth;
+use crate::fair_share::truncate_each;
+use crate::traffic::statistics::jumps::ErrorJump;
+
 pub(crate) use self::accounts::ProblemAccounts;
 pub(super) use self::accounts::provider_account;
 pub(super) use self::losses::{CRASH_PERIOD, join_losses, provider_ids};
-use self::losses::{Crashes, member_hint, of_reconnects};
 pub(super) use self::mutes::parse_service_id;
 pub(super) use self::rejections::{REJECTION_PERIOD, is_of_application};
 pub(crate) use self::summary::summarize;
-use super::service_health::ServiceHealth;
-use crate::fair_share::truncate_each;
-use crate::monitor::jumps::ErrorJump;
 
 /// In each namespace, whose accounts share them. The console shows fewer.
 pub(super) const MAX_PROBLEMS_OF_A_KIND: usize = 200;
@@ -538,7 +539,7 @@ mod tests {
 
     use super::*;
     use crate::fixture::snapshot_of;
-    use crate::governance::dry_run::RuleEvaluation;
+    use crate::traffic::rules::dry_run::RuleEvaluation;
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {

@@ -16,11 +16,11 @@ use super::addresses::registrations_at;
 use super::lookup::has_words;
 use super::{may_read_details, parse_address, services_in};
 use crate::Operations;
+use crate::configs::find_rules;
 use crate::events::{self, EventQuery};
-use crate::governance::rule_list::find_rules;
-use crate::governance::test_calls;
 use crate::masking::{is_secret_name, mask_text};
 use crate::search_words::SearchWords;
+use crate::traffic::test_calls;
 
 const MAX_HITS: usize = 10;
 const MAX_SERVICE_HITS: usize = 20;

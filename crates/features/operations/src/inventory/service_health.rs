@@ -14,11 +14,11 @@ use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 use orana_transport::{ApiError, ApiResult};
 
-use super::cautions::cautions;
 use super::problems::why_none_serves;
 use crate::Operations;
-use crate::governance::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
-use crate::governance::{
+use crate::traffic::cautions;
+use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
+use crate::traffic::rules::{
     RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
 };
 

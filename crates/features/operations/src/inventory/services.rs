@@ -23,10 +23,9 @@ use super::urgency::{Urgency, calls_fail, calls_of, totals};
 use super::{ServiceRef, find_service, may_read_details, services_in};
 use crate::Operations;
 use crate::events::{self, EventQuery};
-use crate::governance::test_calls;
-use crate::monitor::{CallRates, GroupBy};
 use crate::paging::SortKey;
 use crate::search_words::SearchWords;
+use crate::traffic::{CallRates, GroupBy, test_calls};
 
 /// `orana services` fetches all services at once.
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;

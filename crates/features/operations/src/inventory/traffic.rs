@@ -16,17 +16,15 @@ use orana_core::Address;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
-use super::cautions::cautions;
 use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
 use super::{ServiceRef, find_service};
 use crate::Operations;
-use crate::governance::shares::{RoutedShare, routed_shares};
-use crate::governance::{ServiceClauses, unresponsive_consumers};
 use crate::masking::is_secret_entry;
-use crate::monitor::{CallRates, CallTotals, GroupBy};
+use crate::traffic::rules::{RoutedShare, ServiceClauses, routed_shares, unresponsive_consumers};
+use crate::traffic::{CallRates, CallTotals, GroupBy, cautions};
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);

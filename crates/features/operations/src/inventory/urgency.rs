@@ -8,7 +8,7 @@ use orana_catalog::{Service, ServiceKind};
 
 use super::applications::count_instances;
 use super::service_health::ServiceHealth;
-use crate::monitor::CallRates;
+use crate::traffic::CallRates;
 
 /// Fewer errors in a minute can be chance.
 const MIN_ERRORS: u32 = 5;

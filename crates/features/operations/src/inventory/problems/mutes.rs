@@ -19,7 +19,7 @@ use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::drains::proven_providers;
+use crate::deployments::proven_providers;
 use crate::inventory::ServiceRef;
 use crate::operations::record_change;
 

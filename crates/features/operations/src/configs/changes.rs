@@ -1,0 +1,285 @@
+//! Applies rule templates, and shows and undoes changes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_access::Caller;
+use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
+use orana_api::services::DEFAULT_NAMESPACE;
+use orana_api::{ProblemCode, message};
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, recorded_writes};
+use orana_core::audit::AuditEvent;
+use orana_core::{NamespaceId, Timestamp};
+use orana_member::wall_time;
+use orana_state::audit::AuditEntry;
+use orana_state::{Area, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
+
+use super::editing::next_version;
+use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
+use super::undo::{find_change, plan_undo, unknown_change};
+use super::versions::editable_text;
+use crate::expiry::Timer;
+use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
+use crate::traffic::rules::{RuleIndex, plan_rule_template};
+use crate::{Operations, audit};
+
+const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
+/// A rule template is planned again if another client has changed one of its texts.
+const MAX_ATTEMPTS: usize = 16;
+const MAX_SERVICES: usize = 1_000;
+
+/// The services that a rule template concerns. All are Dubbo interfaces of one namespace.
+struct RuleTemplateScope {
+    namespace: NamespaceId,
+    services: Vec<Arc<Service>>,
+}
+
+fn parse_change_id(text: &str) -> ApiResult<Zxid> {
+    match text.parse() {
+        Ok(revision @ 0..) => Ok(Zxid(revision)),
+        _ => Err(ApiError::invalid(
+            "id",
+            message!(InvalidChangeId, "expected a change ID"),
+        )),
+    }
+}
+
+/// The interfaces that an application provides in one namespace.
+fn provided_interfaces(
+    snapshot: &Snapshot,
+    caller: &Caller,
+    name: &str,
+    namespace: &str,
+) -> ApiResult<Vec<Arc<Service>>> {
+    let mut services = services_in(snapshot, Some(namespace));
+    services.retain(|service| service.involves(name));
+    if services.is_empty() {
+        return Err(ApiError::not_found(message!(
+            RuleTemplateUnknownApplication,
+            "no process of the application `{name}` is registered in the namespace `{namespace}`",
+            name = name,
+            namespace = namespace
+        )));
+    }
+    services.retain(|service| {
+        service.kind == ServiceKind::Interface
+            && service.provided_by.contains(name)
+            && may_read_details(service, caller)
+    });
+    if services.is_empty() {
+        let reason = message!(
+            RuleTemplateOnlyConsumer,
+            "`{name}` provides no Dubbo interface; specify the `service` that it calls, or use a drain",
+            name = name
+        );
+        return Err(ApiError::invalid("application", reason));
+    }
+    Ok(services)
+}
+
+impl RuleTemplateScope {
+    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> ApiResult<RuleTemplateScope> {
+        let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
+        let services = match &request.application {
+            Some(name) if ids.is_empty() => provided_interfaces(
+                snapshot,
+                caller,
+                name,
+                request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
+            )?,
+            None if (1..=MAX_SERVICES).contains(&ids.len()) => {
+                let find = |id: &String| {
+                    find_service(
+                        snapshot,
+                        caller,
+                        ServiceRef::new(id, &request.namespace, &None).for_change(),
+                    )
+                };
+                ids.iter().map(find).collect::<ApiResult<_>>()?
+            }
+            _ => {
+                return Err(ApiError::invalid(
+                    "service",
+                    message!(RuleTemplateNoScope, "specify either `service` or `application`"),
+                ));
+            }
+        };
+        let namespace = match services.first() {
+            Some(first) if services.iter().all(|service| service.kind == ServiceKind::Interface) => {
+                first.id.namespace.clone()
+            }
+            _ => {
+                return Err(ApiError::invalid(
+                    "service",
+                    message!(
+                        RuleTemplateNoInterface,
+                        "rule templates apply to Dubbo interfaces; a drain works for all services"
+                    ),
+                ));
+            }
+        };
+        if services.iter().any(|service| service.id.namespace != namespace) {
+            return Err(ApiError::field(
+                "namespace",
+                "the services are in several namespaces; specify one",
+            ));
+        }
+        Ok(RuleTemplateScope { namespace, services })
+    }
+
+    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: Timestamp) -> ApiResult<PlannedChange> {
+        let services: Vec<_> = self
+            .services
+            .iter()
+            .filter_map(|service| book.routed(service, now))
+            .collect();
+        let plan = plan_rule_template(request, &services, &book.texts(&self.namespace))?;
+        let mut writes = Vec::new();
+        for (key, text) in plan.texts {
+            let present = Config::read(&book.state, &ConfigId::of_rule(&self.namespace, &key)?)?;
+            // The plan has edited a view of the rule, which is only exact for UTF-8.
+            editable_text(&present.id, present.version())?;
+            let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));
+            writes.push(PlannedWrite::new(&present, after));
+        }
+        // A reader of an application's rule may not be allowed to see all of the application's services.
+        let named_services = match request.application {
+            Some(_) => Vec::new(),
+            None => self.services.iter().map(|service| service.id.audited()).collect(),
+        };
+        let event = AuditEvent::RuleTemplateApplied {
+            template: request.template,
+            application: request.application.clone(),
+            services: named_services,
+        };
+        let mut change = PlannedChange::new(event, writes);
+        change.warnings = plan.warnings;
+        Ok(change)
+    }
+}
+
+/// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
+/// name a configuration outside its scopes.
+fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
+    for config in audit::configs_of(entry) {
+        if !snapshot.shows_config(&config) {
+            return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
+        }
+        snapshot.check_config(caller, &config, Access::Read)?;
+    }
+    Ok(())
+}
+
+#[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
+fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
+    let state = snapshot.state();
+    let entry = find_change(state, id)?;
+    if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
+        return Err(unknown_change(id.0));
+    }
+    check_change_permissions(snapshot, caller, &entry)?;
+    let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
+        let write = PlannedWrite {
+            id: made.id,
+            existed: made.before.is_some(),
+            before: made.before,
+            after: made.after,
+            changed: id,
+        };
+        write.describe(None, caller)
+    });
+    let timer = Timer::all(state, Area::Reverts)
+        .into_iter()
+        .find(|timer| timer.created == id);
+    Ok(ChangeDetails {
+        entry: audit::describe(state, &entry, caller),
+        writes: writes.collect(),
+        revert_at: timer.map(|timer| timer.due_at),
+    })
+}
+
+impl Operations {
+    /// Writes the rules for a rule template.
+    #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
+    pub async fn apply_rule_template(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ApplyRuleTemplate,
+    ) -> ApiResult<ChangeResult> {
+        let user = caller.account().map_or("", |_| caller.name());
+        let key = request
+            .idempotency_key
+            .as_ref()
+            .map(|key| shorten(&format!("{user} {key}")));
+        let options = ChangeOptions {
+            method: request.method.clone().filter(|method| !method.is_empty()),
+            sets_weights: matches!(request.template, RuleTemplateKind::Weight | RuleTemplateKind::Share)
+                && !request.remove,
+            ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
+        };
+        for _ in 0..MAX_ATTEMPTS {
+            let snapshot = self.catalog.view(caller).await?;
+            if let Some(earlier) = key
+                .as_ref()
+                .and_then(|key| snapshot.state().record(Area::IdempotencyKeys, &[key]))
+            {
+                let details = describe_change(&snapshot, caller, earlier.created)?;
+                return Ok(ChangeResult {
+                    id: Some(details.entry.id),
+                    revision: details.entry.revision,
+                    dry_run: request.dry_run,
+                    revert_at: details.revert_at,
+                    writes: details.writes,
+                    effect: None,
+                    warnings: Vec::new(),
+                    validation_warnings: Vec::new(),
+                });
+            }
+            let scope = RuleTemplateScope::find(&snapshot, caller, &request)?;
+            let book = self.rule_index(&snapshot).await?;
+            let template = request.clone();
+            let mut change = self
+                .blocking(move |_| scope.plan(&book, &template, wall_time()))
+                .await?;
+            if let Some(key) = &key {
+                change.records.push(Timer::start(
+                    Area::IdempotencyKeys,
+                    key,
+                    wall_time() + IDEMPOTENCY_PERIOD,
+                ));
+            }
+            match self.publish(snapshot, caller, change, &options).await {
+                Err(error) if error.code() == ProblemCode::PreconditionFailed => {}
+                result => return result,
+            }
+        }
+        Err(ApiError::conflict(message!(
+            RulesContested,
+            "other clients keep changing these rules; try again"
+        )))
+    }
+
+    /// Shows one change with its differences.
+    pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> ApiResult<ChangeDetails> {
+        let id = parse_change_id(&request.id)?;
+        describe_change(&self.catalog.view(caller).await?, caller, id)
+    }
+
+    /// Writes the previous versions again, with their attributes.
+    #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
+    pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> ApiResult<ChangeResult> {
+        let id = parse_change_id(&request.id)?;
+        let snapshot = self.catalog.view(caller).await?;
+        // Before the plan, whose rejections name the configurations.
+        check_change_permissions(&snapshot, caller, &find_change(snapshot.state(), id)?)?;
+        let undo = plan_undo(snapshot.state(), id, AuditEvent::ChangeUndone)?;
+        self.publish(
+            snapshot,
+            caller,
+            undo,
+            &ChangeOptions::new(request.dry_run, None, request.reason),
+        )
+        .await
+    }
+}

@@ -1,0 +1,209 @@
+//! Lists the rules, each with whether it has an effect.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
+use orana_catalog::{ConfigId, Service, Snapshot};
+use orana_core::{NamespaceId, ServiceSelector};
+use orana_transport::ApiResult;
+
+use crate::Operations;
+use crate::configs::validation;
+use crate::configs::versions::summarize_config;
+use crate::inventory::{ServiceRef, find_service};
+use crate::search_words::SearchWords;
+use crate::traffic::rules::{RuleIndex, RuleValue, add_authors, clauses, governs, rule_subject, rule_subject_of};
+
+/// A rule with its state, before the cost of its row is spent.
+pub(crate) struct FoundRule {
+    pub(crate) id: ConfigId,
+    pub(crate) state: RuleState,
+}
+
+fn state_of_text(key: &str, text: &str) -> RuleState {
+    if validation::is_invalid_rule(key, text) {
+        RuleState::Invalid
+    } else if RuleValue::parse(text).is_disabled() {
+        RuleState::Disabled
+    } else {
+        RuleState::Active
+    }
+}
+
+/// `has_services` says whether the rule concerns a registered service.
+fn state_of(of_text: RuleState, has_services: bool) -> RuleState {
+    match of_text {
+        RuleState::Active if !has_services => RuleState::NoMatch,
+        state => state,
+    }
+}
+
+/// The services with processes that a rule concerns.
+fn concerned_services<'s>(
+    snapshot: &'s Snapshot,
+    namespace: &'s NamespaceId,
+    key: &'s str,
+) -> impl Iterator<Item = &'s Arc<Service>> {
+    let (subject, kind) = rule_subject_of(key);
+    let by_interface = match subject.split_once(':') {
+        Some((ServiceSelector::ANY, _)) => snapshot.services().collect(),
+        Some((interface, _)) => snapshot.named(interface).collect(),
+        None => Vec::new(),
+    };
+    let is_subject = move |service: &Service| {
+        // Consumers read tags only under the name of the providing application.
+        if kind == "tag-router" {
+            return service.provided_by.contains(subject);
+        }
+        service.involves(subject)
+            || service.id.short_name() == subject
+            || service.wildcard_keys().any(|key| rule_subject(key) == subject)
+    };
+    let mut seen = HashSet::new();
+    let candidates = snapshot
+        .involving(subject)
+        .chain(snapshot.named(subject))
+        .chain(by_interface);
+    candidates.filter(move |service| {
+        let has_processes = service.provider_count() > 0 || !service.registered_consumers.is_empty();
+        service.id.namespace == *namespace && has_processes && is_subject(service) && seen.insert(service.serial)
+    })
+}
+
+/// The wanted rules that the caller may see, in one namespace or in all.
+pub(crate) fn find_rules(
+    book: &RuleIndex,
+    snapshot: &Snapshot,
+    namespace: Option<&str>,
+    is_wanted: impl Fn(&ConfigId) -> bool,
+) -> Vec<FoundRule> {
+    let is_found = |id: &ConfigId| {
+        namespace.is_none_or(|name| *id.namespace == *name) && is_wanted(id) && snapshot.shows_config(id)
+    };
+    let mut found = Vec::new();
+    for rule in book.all().filter(|rule| is_found(&rule.id)) {
+        let key = rule.id.dubbo_key();
+        let of_text = *rule.state_of_text.get_or_init(|| state_of_text(&key, &rule.text));
+        let mut services = concerned_services(snapshot, &rule.id.namespace, &key);
+        found.push(FoundRule {
+            id: rule.id.clone(),
+            state: state_of(of_text, services.next().is_some()),
+        });
+    }
+    for key in ConfigId::misplaced_keys(&book.state) {
+        if let Ok(id) = ConfigId::of_rule(&NamespaceId::public(), &key)
+            && id.is_rule()
+            && is_found(&id)
+        {
+            let state = RuleState::Misplaced;
+            found.push(FoundRule { id, state });
+        }
+    }
+    found
+}
+
+impl FoundRule {
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
+    pub(crate) fn author(&self, snapshot: &Snapshot, caller: &Caller) -> Option<String> {
+        summarize_config(snapshot.state(), &self.id, caller).current.user
+    }
+
+    /// Its row, without the clauses.
+    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
+    pub(crate) fn summarize(&self, snapshot: &Snapshot, caller: &Caller) -> RuleSummary {
+        let key = self.id.dubbo_key();
+        let (subject, kind) = rule_subject_of(&key);
+        let mut summary = RuleSummary {
+            config: ConfigSummary {
+                name: self.id.to_name(),
+                current: VersionSummary::default(),
+                canary_since: None,
+            },
+            kind: kind.to_owned(),
+            subject: subject.to_owned(),
+            state: self.state,
+            services: 0,
+            clauses: Vec::new(),
+        };
+        if self.state != RuleState::Misplaced {
+            summary.config = summarize_config(snapshot.state(), &self.id, caller);
+            summary.services = concerned_services(snapshot, &self.id.namespace, &key).count();
+        }
+        summary
+    }
+}
+
+/// Adds the clauses, unless an ACL hides the text from the caller.
+fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
+    let name = &rule.config.name;
+    let Ok(id) = ConfigId::of_rule(&NamespaceId::from_stored(&name.namespace), &name.data_id) else {
+        return;
+    };
+    let Some(text) = book.texts(&name.namespace)(&name.data_id) else {
+        return;
+    };
+    let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_acls());
+    if is_hidden || rule.state == RuleState::Misplaced {
+        return;
+    }
+    let placed = clauses::of_document(&name.data_id, &text);
+    rule.clauses = placed.into_iter().map(|placed| placed.clause).collect();
+    add_authors(&book.state, &id, &mut rule.clauses);
+}
+
+impl Operations {
+    /// Lists the rules.
+    pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> ApiResult<RuleList> {
+        let snapshot = self.catalog.view(caller).await?;
+        let scope = match (&request.service, &request.application) {
+            (Some(id), _) => Some(vec![find_service(
+                &snapshot,
+                caller,
+                ServiceRef::new(id, &request.namespace, &None),
+            )?]),
+            (None, Some(name)) => Some(snapshot.involving(name).cloned().collect()),
+            (None, None) => None,
+        };
+        let book = self.rule_index(&snapshot).await?;
+        let caller = caller.clone();
+        self.blocking(move |operations| {
+            let words = SearchWords::new(request.q.as_deref());
+            let is_wanted = |id: &ConfigId| {
+                let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
+                words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
+            };
+            let rules = find_rules(&book, &snapshot, request.namespace.as_deref(), is_wanted);
+            let pages = operations.pages(&request);
+            let mut selected = pages.describing(&rules, |rule| rule.summarize(&snapshot, &caller))?;
+            for rule in &mut selected.rows {
+                add_clauses(rule, &book, &caller);
+            }
+            Ok(RuleList {
+                page: selected.page,
+                rules: selected.rows,
+            })
+        })
+        .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rule_is_active_if_it_is_valid_enabled_and_concerns_a_service() {
+        let rule = |enabled| format!("scope: application\nkey: shop\nenabled: {enabled}\nconditions:\n- => region=a\n");
+        for (text, services, expected) in [
+            (rule(true), 1, RuleState::Active),
+            (rule(true), 0, RuleState::NoMatch),
+            (rule(false), 0, RuleState::Disabled),
+            ("conditions: [".to_owned(), 1, RuleState::Invalid),
+        ] {
+            let of_text = state_of_text("shop.condition-router", &text);
+            assert_eq!(state_of(of_text, services > 0), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,387 @@
+//! Starts and ends drains, and finds out when it is safe to stop a drained instance.
+//!
+//! ```text
+//!  StartDrain ─▶ plan.rs ─▶ record.rs in the state ─▶ progress.rs:
+//!  notifying ── every subscriber has read the new list ─▶ applying ── the apply time has passed ─▶ safe
+//!            └─ a member or a site stays unreachable ───▶ applying ──────────────────────────────▶ unverified
+//! ```
+//!
+//! With several sites, `forecast.rs` decides whether another one takes over, and the subscribers include those of the
+//! sites that follow this one (`followers/`). `reporter.rs` is the other side of that.
+
+mod followers;
+mod forecast;
+mod plan;
+mod preview;
+mod process_exit;
+mod progress;
+mod recent_directories;
+mod record;
+mod reporter;
+mod target;
+mod whole_site;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use orana_access::{AccessDenied, Caller, Role};
+use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
+use orana_api::sites::LinkState;
+use orana_api::{Problem, ProblemCode, TimeSpan, message};
+use orana_catalog::Snapshot;
+use orana_core::audit::{AuditEvent, DrainId};
+use orana_member::wall_time;
+use orana_state::audit::{AuditNote, AuditedChange};
+use orana_state::drain::DrainName;
+use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_transport::{ApiError, ApiResult};
+
+use crate::Operations;
+use crate::operations::record_change;
+use crate::search_words::SearchWords;
+use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME};
+use forecast::DrainForecast;
+use plan::{DrainContext, DrainRejection, plan_drain};
+use record::is_own_instance;
+use target::{DrainTarget, not_drained};
+
+pub(crate) use forecast::proven_providers;
+
+pub(crate) use process_exit::Deregistrations;
+pub(crate) use progress::DrainObservations;
+pub(crate) use record::DrainRecord;
+
+const MAX_WAIT: Duration = Duration::from_secs(120);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The command that has started the latest drain.
+fn drain_sequence(state: &State) -> Zxid {
+    state
+        .record(Area::DrainSequence, &[])
+        .map_or(Zxid(0), |record| record.changed)
+}
+
+/// The change that ends the drain with this id.
+#[expect(clippy::disallowed_methods, reason = "builds a command, not a response")]
+pub(crate) fn end_of_drain(snapshot: &Snapshot, id: &str, removal: RecordWrite) -> AuditedChange {
+    let records = vec![removal];
+    match DrainRecord::read(snapshot.state(), id) {
+        Ok(Some(drain)) => DrainTarget::of_record(&drain).change(snapshot, records),
+        // Without a scope, the state reads all directories.
+        _ => record_change(records),
+    }
+}
+
+/// Converts the name of a drain's record to the ID in its audit events.
+pub(crate) fn drain_id(record_name: &str) -> DrainId {
+    let DrainName { address, namespace, .. } = DrainName::parse(record_name);
+    DrainId {
+        address: address.to_owned(),
+        namespace: namespace.map(str::to_owned),
+    }
+}
+
+/// Audits a rejection, except that of an unknown address, and returns it.
+fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> ApiError {
+    let detail = rejection.explain(address);
+    let audit = || {
+        let denial = AccessDenied::Forbidden(detail.text.clone());
+        caller.reject_with(denial, || AuditEvent::DrainDenied(drain_id(address)))
+    };
+    match rejection {
+        DrainRejection::NoInstance => ApiError::not_found(detail),
+        DrainRejection::BeyondScopes | DrainRejection::OutlivesProcess => audit().into(),
+        DrainRejection::LastInstance(services) => {
+            audit();
+            Problem {
+                services,
+                ..Problem::new(ProblemCode::LastInstance, detail)
+            }
+            .into()
+        }
+    }
+}
+
+impl Operations {
+    /// Lists the drained addresses.
+    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
+    pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> ApiResult<DrainList> {
+        let words = SearchWords::new(request.q.as_deref());
+        let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
+        drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
+        let selected = self.pages(&request).describing(&drains, DrainRecord::describe)?;
+        Ok(DrainList {
+            page: selected.page,
+            drains: selected.rows,
+        })
+    }
+
+    /// Takes an address out of all lists.
+    pub async fn start_drain(self: &Arc<Self>, caller: &Caller, request: StartDrain) -> ApiResult<DrainStatus> {
+        let target = DrainTarget::parse(&request.address, request.namespace.as_deref())?.unconfined();
+        let target = self.confine_to_namespace(caller, target).await?;
+        self.drain(caller, &target, &request).await
+    }
+
+    /// A drain hides every instance that registers at its address later. An account that is limited to some namespaces
+    /// therefore drains in only one of them, and instances at that address in the others do not concern it.
+    #[expect(clippy::disallowed_methods, reason = "`is_own_instance` filters by caller")]
+    async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> ApiResult<DrainTarget> {
+        if target.namespace.is_some() || caller.may_write_in("*") {
+            return Ok(target);
+        }
+        self.catalog.catch_up().await?;
+        let snapshot = self.catalog.unrestricted_view().await?;
+        let mut namespaces = BTreeSet::new();
+        for (service, instance) in target.instances(&snapshot) {
+            if is_own_instance(caller, service.id.directory(), instance.application()) {
+                namespaces.insert(service.id.namespace.clone());
+            }
+        }
+        match namespaces.len() {
+            0 if target.instances(&snapshot).is_empty() => {
+                Err(reject(caller, &target.id(), DrainRejection::NoInstance))
+            }
+            0 => Err(caller.reject_foreign(&target.id()).into()),
+            1 => Ok(DrainTarget {
+                namespace: namespaces.pop_first(),
+                ..target
+            }),
+            _ => Err(ApiError::invalid(
+                "namespace",
+                message!(
+                    DrainNeedsNamespace,
+                    "`{address}` has instances in several of your namespaces; drain it in each one with `-n`",
+                    address = target.id()
+                ),
+            )),
+        }
+    }
+
+    /// Ignores the address and the namespace of `request`.
+    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
+    async fn drain(
+        self: &Arc<Self>,
+        caller: &Caller,
+        target: &DrainTarget,
+        request: &StartDrain,
+    ) -> ApiResult<DrainStatus> {
+        // A deployment may have just seen the replacement at another member.
+        self.catalog.catch_up().await?;
+        let recent_directories = self.recent_directories(caller, target).await?;
+        // An attempt is repeated only if a concurrent drain has started or ended, so some drain always makes progress.
+        let address = loop {
+            // Before the snapshot, whose services then include all drains up to this one.
+            let sequence = self.member.read(drain_sequence);
+            // An account may drain its own instances of an interface that it cannot read as a whole.
+            let snapshot = self.catalog.unrestricted_view().await?;
+            let target = target.confined_for(&snapshot, caller);
+            let address = target.id();
+            let record = self
+                .decide_drain(&snapshot, caller, &target, request, &recent_directories)
+                .await?;
+            let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
+            // If the existing drain has just ended, the new one must not inherit its progress.
+            let save = record.save().expecting(record.changed);
+            let change = target.change(&snapshot, vec![save, next]);
+            drop(snapshot);
+            let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
+            match self.commit(caller, note, change).await? {
+                Ok(_) => break address,
+                Err(RejectionReason::BadVersion) => {}
+                Err(rejection) => return Err(rejection.into()),
+            }
+        };
+        // Most subscribers read the new list within this time.
+        tokio::time::sleep(POLL_INTERVAL).await;
+        self.get_drain(
+            caller,
+            GetDrain {
+                address,
+                namespace: None,
+                wait: request.wait,
+            },
+        )
+        .await
+    }
+
+    /// Shows whether it is safe to stop a drained instance, and can wait until it is.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
+    pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> ApiResult<DrainStatus> {
+        let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
+        let address = self.find_drain(caller, &target).await?;
+        let TimeSpan(wait) = request.wait.unwrap_or_default();
+        let deadline = Instant::now() + wait.min(MAX_WAIT);
+        loop {
+            let drain = self.member.read(|state| DrainRecord::read(state, &address))?;
+            let drain = drain
+                .filter(|drain| drain.is_visible(caller))
+                .ok_or_else(|| not_drained(&address))?;
+            let progress = self.observe_drain(&drain).await;
+            if progress.state.is_finished() || Instant::now() >= deadline || *self.stopping.borrow() {
+                return self.describe_progress(caller, &drain, progress).await;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
+    #[expect(clippy::disallowed_methods, reason = "`find` filters by caller")]
+    async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> ApiResult<String> {
+        if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
+            return Ok(id);
+        }
+        self.catalog.catch_up().await?;
+        self.member.read(|state| target.find(state, caller))
+    }
+
+    /// Lists a drained address again.
+    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
+    pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> ApiResult<EndedDrain> {
+        let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
+        let snapshot = self.catalog.unrestricted_view().await?;
+        let address = target.find(snapshot.state(), caller)?;
+        let may_end = match DrainRecord::read(snapshot.state(), &address) {
+            Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
+                return Err(caller.reject_change(&address).into());
+            }
+            Ok(drain) => drain.is_some_and(|drain| drain.is_writable(caller)),
+            // A corrupted record still hides its instances.
+            Err(_) => caller.writes_everywhere(),
+        };
+        if !may_end {
+            return Err(not_drained(&address));
+        }
+        let change = end_of_drain(&snapshot, &address, DrainRecord::removal(&address));
+        drop(snapshot);
+        let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
+        let Zxid(revision) = self.commit(caller, note, change).await??;
+        Ok(EndedDrain {
+            namespace: DrainName::parse(&address).namespace.map(str::to_owned),
+            address: target.address.to_string(),
+            revision,
+        })
+    }
+
+    /// The drains of an address, of its host, of its site, or of the addresses of a host, that hold in a namespace or
+    /// in any.
+    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
+    pub(crate) async fn drains_at(
+        &self,
+        caller: &Caller,
+        snapshot: &Snapshot,
+        address: &Address<'_>,
+        namespace: Option<&str>,
+    ) -> ApiResult<Vec<DrainStatus>> {
+        let mut found = Vec::new();
+        for drain in DrainRecord::visible_to(snapshot.state(), caller).drains {
+            let drained = Address::parse(&drain.address);
+            let is_related = if drain.is_whole_site() {
+                snapshot
+                    .instances_at(address)
+                    .any(|(_, instance)| !instance.is_remote())
+            } else {
+                drained.covers(address) || address.covers(&drained)
+            };
+            let holds = namespace.is_none_or(|id| drain.holds_in(id));
+            if holds && is_related {
+                let progress = self.observe_drain(&drain).await;
+                found.push(self.describe_progress(caller, &drain, progress).await?);
+            }
+        }
+        Ok(found)
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
+    async fn decide_drain(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        caller: &Caller,
+        target: &DrainTarget,
+        request: &StartDrain,
+        recent_directories: &[ServiceDirectory],
+    ) -> ApiResult<DrainRecord> {
+        // Errors name what the request has named.
+        let address = target.unconfined().id();
+        let is_foreign = target.instances(snapshot).is_empty() && !target.unconfined().instances(snapshot).is_empty();
+        if is_foreign {
+            return Err(caller.reject_foreign(&address).into());
+        }
+        let existing = DrainRecord::read(snapshot.state(), &target.id())?;
+        let situation = DrainContext {
+            author: caller.name(),
+            is_limited: !caller.writes_everywhere(),
+            is_drainer: caller.role() == Some(Role::Drainer),
+            site: self.catalog.site(),
+            is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
+            existing,
+            recent_directories,
+            dubbo_apply_time: self.config.dubbo_apply_time,
+            plain_apply_time: self.config.plain_apply_time,
+            now: wall_time(),
+        };
+        let forecast = self.drain_forecast(snapshot, vec![target.clone()]).await?;
+        let planned = plan_drain(snapshot, target, &forecast, request, situation);
+        let record = planned.map_err(|rejection| reject(caller, &address, rejection))?;
+        if !request.force {
+            let stranded = self.stranded_by_rules(snapshot, &forecast).await?;
+            if !stranded.is_empty() {
+                return Err(reject(caller, &address, DrainRejection::last_instance(stranded)));
+            }
+        }
+        Ok(record)
+    }
+
+    async fn drain_forecast(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        targets: Vec<DrainTarget>,
+    ) -> ApiResult<DrainForecast> {
+        let mut links = self.describe_links().await?;
+        links.retain(|link| link.state == LinkState::Following);
+        let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
+        let snapshot = snapshot.clone();
+        self.blocking(move |_| Ok(DrainForecast::new(&snapshot, targets, &answering)))
+            .await
+    }
+
+    /// The services of which a consumer would have no provider, because rules exclude all others.
+    async fn stranded_by_rules(
+        self: &Arc<Self>,
+        snapshot: &Snapshot,
+        forecast: &DrainForecast,
+    ) -> ApiResult<Vec<String>> {
+        let book = self.rule_index(snapshot).await?;
+        let with_rules: Vec<_> = forecast
+            .services
+            .iter()
+            .filter(|service| book.revisions_for(service).is_some())
+            .collect();
+        let mut stranded = Vec::new();
+        for service in &with_rules {
+            // Each service gets its share of the time.
+            let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
+            let rules = book.texts(&service.id.namespace);
+            let now = wall_time();
+            let drained = forecast.with_copies(service);
+            let Some((mut before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
+                continue;
+            };
+            for (routed, provider) in after.providers.iter_mut().zip(drained.providers()) {
+                routed.is_listed &= !forecast.covers(service, provider);
+            }
+            for (routed, service) in [(&mut before, &***service), (&mut after, drained)] {
+                // As in the forecast, a mapping alone proves no provider. Anyone can also map an interface to another team.
+                let mapped = routed.providers.iter_mut().skip(service.instances.len());
+                for (routed, provider) in mapped.zip(&service.mapped_providers) {
+                    routed.is_listed &= provider.is_confirmed;
+                }
+            }
+            if dry_run::strands_consumers(&before, &after, &rules, deadline).await? {
+                stranded.push(service.id.to_string());
+            }
+        }
+        Ok(stranded)
+    }
+}

@@ -1,0 +1,244 @@
+//! The instances of a service at each site, and the policy that says when its clients get those of other sites.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::Message;
+use orana_api::site_policies::{
+    self as api, GetServiceSites, ListSitePolicies, RemoteInstances, ServicePolicy, ServiceSites, SetSitePolicy,
+    SitePolicyList, SiteSelection,
+};
+use orana_api::sites::{LinkState, SiteLink};
+use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot, check_copy_directory};
+use orana_core::Timestamp;
+use orana_core::audit::AuditEvent;
+use orana_state::audit::AuditNote;
+use orana_state::site::SitePolicy;
+use orana_state::{InstanceRecord, State};
+use orana_transport::ApiResult;
+
+use super::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
+use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
+use crate::operations::record_change;
+use crate::{Operations, sites};
+
+/// The number of interfaces that the reasons of one application name.
+const MAX_DETOURS: usize = 5;
+
+fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
+    match state.site_policy(service.directory(), service.key()) {
+        SitePolicy::Fallback => api::SitePolicy::Fallback,
+        SitePolicy::Both => api::SitePolicy::Both,
+        SitePolicy::Local => api::SitePolicy::Local,
+    }
+}
+
+/// The applications that Dubbo 3 maps an interface to. The mapping outlives them, so it can name more.
+fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Service>> {
+    let is_mapped =
+        |id: &ServiceId| id.key().is_none() && id.namespace == interface.id.namespace && *id.group == *DEFAULT_GROUP;
+    let names = std::collections::BTreeSet::from_iter(&interface.mapped_applications);
+    let named = names.into_iter().flat_map(|name| snapshot.named(name));
+    let mapped = named.filter(|service| is_mapped(&service.id));
+    mapped.cloned().collect()
+}
+
+/// The applications that take the policy of an interface. `local` also holds for those that do not exist now, because
+/// another site could bring them back.
+fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
+    // A hidden application counts as present, so that the request fails instead of having half of its effect.
+    if policy == SitePolicy::Both && interface.hidden_applications.is_empty() {
+        let present = mapped_applications(snapshot, interface);
+        return present.iter().map(|application| application.id.clone()).collect();
+    }
+    let names = interface.mapped_applications.iter();
+    let ids = names.map(|name| ServiceId::new(&interface.id.namespace, DEFAULT_GROUP, name));
+    ids.filter(|id| id.key().is_none() && check_copy_directory(id.directory()).is_ok())
+        .collect()
+}
+
+/// Says that the calls of an interface leave this site through an application, if they can.
+#[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
+fn find_detour(snapshot: &Snapshot, interface: &Service, links: &[SiteLink]) -> Option<Message> {
+    let applications = mapped_applications(snapshot, interface);
+    let describe = |application: &Arc<Service>| describe_selection(snapshot.state(), application, links);
+    let selections: Vec<SiteSelection> = applications.iter().map(describe).collect();
+    explain_detour(&interface.id.to_string(), &selections)
+}
+
+/// The interfaces of an application that the caller sees, and that are mapped to others, too.
+fn shared_interfaces<'s>(snapshot: &'s Snapshot, application: &ServiceId) -> Vec<&'s Service> {
+    let is_shared = |interface: &&Service| {
+        let names = &interface.mapped_applications;
+        names.len() > 1
+            && interface.id.namespace == application.namespace
+            && *application.group == *DEFAULT_GROUP
+            && names.iter().any(|name| **name == *application.name)
+    };
+    snapshot.services().map(Arc::as_ref).filter(is_shared).collect()
+}
+
+fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
+    let id = &service.id;
+    // Without quorum, only the catalog knows which copies this member shows.
+    let remote = service.instances.iter().filter(|instance| instance.is_remote());
+    let listed = remote.filter(|instance| instance.health(Timestamp::MAX).is_listed());
+    let listed: BTreeSet<String> = listed.map(|instance| instance.address.to_string()).collect();
+    let lease = LinkRecord::lease(state, &link.name);
+    let mut copied = BTreeSet::new();
+    for copy in state.site_copies_of_service(id.directory(), id.key()) {
+        if copy.registration.lease != lease {
+            continue;
+        }
+        copied.extend(
+            InstanceRecord::decode(copy.registration.record).map(|record| record.normalized_address().to_string()),
+        );
+    }
+    RemoteInstances {
+        site: link.name.clone(),
+        link: link.state,
+        is_excluded: !sites::is_copied(link, id.directory()),
+        instances: copied.len(),
+        shown: copied.intersection(&listed).count(),
+        age_ms: link.age_ms.filter(|_| link.state != LinkState::Following),
+        copies_end_at: link.copies_end_at,
+    }
+}
+
+fn describe_selection(state: &State, service: &Service, links: &[SiteLink]) -> SiteSelection {
+    let local: Vec<&Instance> = service.instances.iter().filter(|one| !one.is_remote()).collect();
+    let absences: Vec<LocalAbsence> = local.iter().filter_map(|instance| LocalAbsence::of(instance)).collect();
+    let mut selection = SiteSelection {
+        service: service.id.to_string(),
+        policy: policy_of(state, &service.id),
+        local_instances: local.len(),
+        local_serving: local.len() - absences.len(),
+        sites: links.iter().map(|link| count_remote(state, service, link)).collect(),
+        reasons: Vec::new(),
+    };
+    selection.reasons = explain_selection(&selection, absences);
+    selection
+}
+
+impl Operations {
+    /// Shows the policy of a service, its instances at each site, and why its calls leave this site or stay.
+    pub async fn get_service_sites(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: GetServiceSites,
+    ) -> ApiResult<ServiceSites> {
+        let snapshot = self.catalog.view(caller).await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
+        let service = find_service(&snapshot, caller, wanted)?;
+        self.service_sites(caller, &snapshot, &service).await
+    }
+
+    /// Sets the policy of a service, and of the applications that Dubbo 3 maps it to.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
+    pub async fn set_site_policy(self: &Arc<Self>, caller: &Caller, request: SetSitePolicy) -> ApiResult<ServiceSites> {
+        self.catalog.catch_up().await?;
+        let snapshot = self.catalog.view(caller).await?;
+        let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
+        let service = find_service(&snapshot, caller, wanted)?;
+        let policy = match request.policy {
+            api::SitePolicy::Fallback => SitePolicy::Fallback,
+            api::SitePolicy::Both => SitePolicy::Both,
+            api::SitePolicy::Local => SitePolicy::Local,
+        };
+        let action = format!("site policy {}", request.policy);
+        let mut changed = vec![service.id.clone()];
+        changed.extend(applications_for_policy(&snapshot, &service, policy));
+        // Success must not reveal the policy of a hidden application.
+        let is_hidden =
+            |id: &ServiceId| *id != service.id && !caller.sees(&id.directory().namespace, &id.directory().path);
+        changed.retain(|id| is_hidden(id) || policy_of(snapshot.state(), id) != request.policy);
+        drop(snapshot);
+        let mut writes = Vec::new();
+        for id in &changed {
+            // A policy puts instances into a list or takes them out, as a setting does.
+            self.catalog.check_right_to_settings(caller, id.directory(), &action)?;
+            writes.push(policy.write(id.directory(), id.key()));
+        }
+        if !writes.is_empty() {
+            let event = AuditEvent::SitePolicySet {
+                policy: request.policy,
+                services: changed.iter().map(ServiceId::audited).collect(),
+            };
+            let note = AuditNote::new(event, request.reason.as_deref());
+            self.commit(caller, note, record_change(writes)).await??;
+        }
+        let snapshot = self.catalog.view(caller).await?;
+        // A service that only its policy has kept is gone now.
+        let present = snapshot.services().find(|other| other.id == service.id);
+        self.service_sites(caller, &snapshot, present.unwrap_or(&service)).await
+    }
+
+    /// Lists the services whose policy is not `fallback`.
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
+    pub async fn list_site_policies(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListSitePolicies,
+    ) -> ApiResult<SitePolicyList> {
+        let snapshot = self.catalog.view(caller).await?;
+        let mut policies = Vec::new();
+        for service in services_in(&snapshot, request.namespace.as_deref()) {
+            let policy = policy_of(snapshot.state(), &service.id);
+            if policy != api::SitePolicy::default() {
+                let service = service.id.to_string();
+                policies.push(ServicePolicy { service, policy });
+            }
+        }
+        Ok(SitePolicyList {
+            revision: snapshot.revision,
+            policies,
+        })
+    }
+
+    /// The name of this site: the setting `site`.
+    pub fn site(&self) -> Option<&str> {
+        self.catalog.site()
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
+    pub(crate) async fn service_sites(
+        self: &Arc<Self>,
+        caller: &Caller,
+        snapshot: &Snapshot,
+        service: &Service,
+    ) -> ApiResult<ServiceSites> {
+        let links = self.describe_links().await?;
+        let state = snapshot.state();
+        let mut applications = mapped_applications(snapshot, service);
+        applications.retain(|application| may_read_details(application, caller));
+        let mut own = describe_selection(state, service, &links);
+        let is_unused = own.local_instances == 0 && own.sites.iter().all(|remote| remote.instances == 0);
+        if is_unused && !applications.is_empty() {
+            // The providers register only their applications, so this list explains nothing.
+            own.reasons.clear();
+        }
+        if !links.is_empty() && !shows_remote(&own) {
+            let is_only_list = is_unused && service.mapped_applications.len() == 1 && !applications.is_empty();
+            if !is_only_list && let Some(detour) = find_detour(snapshot, service, &links) {
+                // The first reason says that the calls stay, which holds only for the list of the interface.
+                match own.reasons.first_mut() {
+                    Some(decision) => *decision = detour,
+                    None => own.reasons.push(detour),
+                }
+            }
+            let shared = shared_interfaces(snapshot, &service.id).into_iter();
+            let detours = shared.filter_map(|interface| find_detour(snapshot, interface, &links));
+            own.reasons.extend(detours.take(MAX_DETOURS));
+        }
+        Ok(ServiceSites {
+            revision: snapshot.revision,
+            site: self.site().map(str::to_owned),
+            own,
+            applications: applications
+                .iter()
+                .map(|application| describe_selection(state, application, &links))
+                .collect(),
+        })
+    }
+}

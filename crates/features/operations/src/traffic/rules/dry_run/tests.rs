@@ -1,0 +1,162 @@
+//! Verdicts and effects for the example service.
+
+use std::sync::Arc;
+
+use super::*;
+
+const DISABLE_FIRST: &str = "side: consumer\n  providerAddresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}";
+
+/// A route if `item` is a condition, otherwise an override.
+fn rule(item: &'static str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
+    let (key, list) = if item.contains("=>") {
+        ("a.B::.condition-router", "force: true\nconditions")
+    } else {
+        ("a.B::.configurators", "configs")
+    };
+    let text = format!("configVersion: v2.7\nscope: service\nkey: a.B\nenabled: true\n{list}:\n- {item}\n");
+    move |wanted| (wanted == key).then(|| text.as_str().into())
+}
+
+fn far_deadline() -> Instant {
+    Instant::now() + Duration::from_secs(3_600)
+}
+
+#[tokio::test]
+async fn the_decision_names_disabled_providers_and_blocked_consumers() {
+    for (item, consumers, disabled, blocked) in [
+        ("=> region=r1", 2, 0, 0),
+        ("=> region=r9", 2, 0, 2),
+        ("=> region=r9", 0, 0, 0),
+        ("method=reserve => region=r9", 2, 0, 2),
+        ("host=10.0.1.1 =>", 2, 0, 1),
+        (DISABLE_FIRST, 2, 1, 0),
+        (DISABLE_FIRST, 0, 1, 0),
+        (
+            "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {disabled: true}",
+            2,
+            1,
+            0,
+        ),
+        (
+            "side: consumer\n  addresses: ['10.0.1.1']\n  parameters: {disabled: true}",
+            2,
+            0,
+            1,
+        ),
+    ] {
+        let decision = evaluate(&RoutedService::example(3, consumers), &rule(item), far_deadline())
+            .await
+            .unwrap();
+        let found = (decision.disabled.len(), decision.blocked.values().flatten().count());
+        assert_eq!(found, (disabled, blocked), "{item}: {decision:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
+    let drained = RoutedService::example(1, 1);
+    for (item, expected) in [
+        ("=> region=r1", false),
+        ("=> region=r2", true),
+        ("=> region=r9", false),
+        (DISABLE_FIRST, true),
+        (
+            "side: consumer\n  providerAddresses: ['10.0.0.1:20880']\n  parameters: {weight: 0}",
+            true,
+        ),
+        (
+            "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {weight: 0}",
+            true,
+        ),
+        (
+            "side: provider\n  addresses: ['10.0.0.1:20880']\n  parameters: {weight: 1}",
+            false,
+        ),
+        ("side: consumer\n  parameters: {weight: 0}", false),
+    ] {
+        let service = RoutedService::example(2, 1);
+        let strands = strands_consumers(&service, &drained, &rule(item), far_deadline()).await;
+        assert_eq!(strands, Ok(expected), "{item}");
+    }
+}
+
+#[tokio::test]
+async fn the_effect_counts_instances_and_consumers() {
+    for (item, remain, affected, without_provider) in [
+        ("=> region=r1", 1, 2, 0),
+        ("=> region=r9", 0, 2, 2),
+        ("host=10.0.1.1 =>", 3, 1, 1),
+        ("host=10.9.9.9 =>", 3, 0, 0),
+        ("side: consumer\n  parameters: {timeout: 5}", 3, 2, 0),
+    ] {
+        let mut comparison = RuleComparison::new(None, far_deadline());
+        comparison
+            .add(&RoutedService::example(3, 2), &|_| None, &rule(item))
+            .await
+            .unwrap();
+        let ChangeEffect {
+            instances, consumers, ..
+        } = comparison.into_effect();
+        assert_eq!((instances.of, consumers.evaluated), (3, 2), "{item}");
+        assert_eq!(
+            (instances.remain, consumers.affected, consumers.without_provider),
+            (remain, affected, without_provider),
+            "{item}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn the_effect_has_a_row_for_each_kind_of_caller() {
+    let mut comparison = RuleComparison::new(None, far_deadline());
+    let planned = rule("host=10.0.1.1 & method=reserve => region=r9");
+    let service = RoutedService::example(3, 3);
+    comparison.add(&service, &|_| None, &planned).await.unwrap();
+    let callers = comparison.into_effect().callers;
+    let rows = callers
+        .iter()
+        .map(|row| (row.consumers, row.method.as_deref(), row.after.providers));
+    assert_eq!(Vec::from_iter(rows), [(1, Some("reserve"), 0), (2, None, 3)]);
+}
+
+#[tokio::test]
+async fn a_subscriber_without_an_application_is_evaluated_unless_a_route_asks_for_it() {
+    let service = RoutedService::example(2, 0).with_consumers(&BTreeSet::from(["@10.0.1.1".to_owned()]));
+    for (item, blocked) in [("=> region=r9", 1), ("application!=web =>", 0)] {
+        let decision = evaluate(&service, &rule(item), far_deadline()).await.unwrap();
+        assert_eq!(decision.blocked.len(), blocked, "{item}");
+    }
+}
+
+#[tokio::test]
+async fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
+    for url in [
+        "route://0.0.0.0/a.B?category=routers&router=condition&force=true&rule=%3D%3E+region+%3D+r9",
+        "override://0.0.0.0/a.B?category=configurators&disabled=true",
+    ] {
+        let mut service = RoutedService::example(2, 1);
+        service.rule_urls.push(ServiceUrl::parse(url).unwrap());
+        let decision = evaluate(&service, &|_| None, far_deadline()).await.unwrap();
+        let clauses = super::super::clauses::of_urls(&service.rule_urls);
+        assert!(
+            decision.blocked.keys().any(|rule| clauses[0].is_named_in(rule)),
+            "{decision:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_wildcard_consumer_is_evaluated_with_the_rules_of_its_selector_and_of_the_service() {
+    let mut service = RoutedService::example(2, 2);
+    service.consumers[0].url = service.consumers[0].url.edit().set("group", "*").build();
+    let text = rule("=> region=r9")("a.B::.condition-router");
+    for (key, blocked) in [
+        ("a.B::*.condition-router", 1),
+        ("a.B::.condition-router", 2),
+        ("a.B:*:.condition-router", 0),
+    ] {
+        let rules = |wanted: &str| text.clone().filter(|_| wanted == key);
+        let decision = evaluate(&service, &rules, far_deadline()).await.unwrap();
+        assert_eq!(decision.blocked.values().flatten().count(), blocked, "{key}");
+    }
+}
