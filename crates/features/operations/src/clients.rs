@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  reports of the members ─▶ subjects.rs: what the caller may see of them ─┐
-//!  registrations in the snapshot ──────────────────────────────────────────┴─▶ table.rs ─▶ the list of clients
+//!  registrations in the view ──────────────────────────────────────────┴─▶ table.rs ─▶ the list of clients
 //!                                                                               │
 //!  details.rs, explain.rs, problems.rs ◀─ survey.rs ◀─ unresolved.rs ◀─ processes.rs
 //! ```
@@ -25,7 +25,7 @@ use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::clients::{ClientList, ListClients};
-use orana_catalog::{ClientScope, Snapshot};
+use orana_catalog::{ClientScope, View};
 use orana_transport::ApiResult;
 
 use crate::Operations;
@@ -69,10 +69,10 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         scope: ClientScope,
-        work: impl FnOnce(ClientTable, &Snapshot, &Caller) -> ApiResult<T> + Send + 'static,
+        work: impl FnOnce(ClientTable, &View, &Caller) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
-        // The snapshot is older than the reports, so a client that was current counts as current.
-        let snapshot = self.catalog.view(caller).await?;
+        // The view is older than the reports, so a client that was current counts as current.
+        let view = self.catalog.view(caller).await?;
         let settled_revision = self.revision_clock.settled(Instant::now());
         let mut responses = self.catalog.clients(scope).await;
         for response in &mut responses {
@@ -81,8 +81,8 @@ impl Operations {
         let caller = caller.clone();
         self.blocking(move |_| {
             work(
-                ClientTable::new(responses, settled_revision, &snapshot, &caller),
-                &snapshot,
+                ClientTable::new(responses, settled_revision, &view, &caller),
+                &view,
                 &caller,
             )
         })

@@ -1,6 +1,6 @@
 //! A state for the tests of this crate.
 
-use orana_catalog::Snapshot;
+use orana_catalog::View;
 use orana_core::{ServiceUrl, Timestamp};
 use orana_state::{AclEntry, Command, CommandAction, LogEntry, NodeLifetime, State, WriteOp};
 
@@ -23,13 +23,13 @@ impl FixtureNode {
     }
 }
 
-/// The snapshot of a registry with these URLs of providers, consumers and rules.
-pub(crate) fn snapshot_of(urls: &[&str]) -> Snapshot {
-    snapshot_of_nodes(urls.iter().map(|text| FixtureNode::of_url(text)))
+/// The view of a registry with these URLs of providers, consumers and rules.
+pub(crate) fn view_of(urls: &[&str]) -> View {
+    view_of_nodes(urls.iter().map(|text| FixtureNode::of_url(text)))
 }
 
-/// The snapshot of a registry with these nodes and their parents.
-pub(crate) fn snapshot_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) -> Snapshot {
+/// The view of a registry with these nodes and their parents.
+pub(crate) fn view_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) -> View {
     let create = |node: FixtureNode| {
         Command::of_server(CommandAction::Write(WriteOp::CreateWithParents {
             path: node.path.into(),
@@ -45,5 +45,5 @@ pub(crate) fn snapshot_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) ->
         at: Timestamp::from_millis(1),
         commands: nodes.into_iter().map(create).collect(),
     });
-    Snapshot::of_state(state)
+    View::of_state(state)
 }

@@ -1,7 +1,7 @@
-//! Namespaces, services, applications and addresses: views of one snapshot of the catalog.
+//! Namespaces, services, applications and addresses: rows of the API from a caller's view.
 //!
 //! ```text
-//!  Snapshot ─▶ lookup.rs: what the caller sees ─▶ service_health.rs: with subscribers and rules ─▶ rows of the API
+//!  View ─▶ lookup.rs: what the caller sees ─▶ service_health.rs: with subscribers and rules ─▶ rows of the API
 //!                                               health_cache.rs: shared by all viewers
 //! ```
 

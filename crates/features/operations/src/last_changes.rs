@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use ahash::RandomState;
 use orana_access::Caller;
 use orana_api::change_subject::{ChangeSubject, NamespacePart};
-use orana_catalog::{ConfigId, Service, Snapshot, application_directory};
+use orana_catalog::{ConfigId, Service, View, application_directory};
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId};
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
@@ -162,11 +162,11 @@ impl ChangeFilter {
         }
     }
 
-    fn add_part(&mut self, namespace: &str, part: &NamespacePart, snapshot: &Snapshot, caller: &Caller) {
+    fn add_part(&mut self, namespace: &str, part: &NamespacePart, view: &View, caller: &Caller) {
         let mut services = Vec::new();
         match part {
             NamespacePart::All => {
-                self.add_part(namespace, &NamespacePart::Services, snapshot, caller);
+                self.add_part(namespace, &NamespacePart::Services, view, caller);
                 self.add(ChangeKey::Configs(namespace));
             }
             NamespacePart::Address(address) if caller.sees_all_below(namespace, "/") => {
@@ -182,11 +182,11 @@ impl ChangeFilter {
             NamespacePart::Rules => self.add(ChangeKey::Rules(namespace)),
             NamespacePart::Service(id) => {
                 let namespace = Some(namespace.to_owned());
-                services = ServiceRef::new(id, &namespace, &None).find_all(snapshot);
+                services = ServiceRef::new(id, &namespace, &None).find_all(view);
             }
             NamespacePart::Application(name) => {
                 self.add(ChangeKey::Rules(namespace));
-                services.extend(snapshot.involving(name).cloned());
+                services.extend(view.involving(name).cloned());
                 services.retain(|service| *service.id.namespace == *namespace);
             }
         }
@@ -204,7 +204,7 @@ impl Operations {
     /// # Errors
     /// If the server stops.
     pub async fn change_filter(&self, caller: &Caller, subject: &ChangeSubject) -> ApiResult<ChangeFilter> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let mut filter = ChangeFilter::default();
         filter.add(ChangeKey::Settings);
         match subject {
@@ -219,13 +219,13 @@ impl Operations {
             }
             ChangeSubject::Config(name) => {
                 if let Ok(id) = ConfigId::from_name(name)
-                    && snapshot.shows_config(&id)
+                    && view.shows_config(&id)
                 {
                     filter.add(ChangeKey::Config(&id));
                 }
             }
             ChangeSubject::InNamespace { namespace, part } if caller.may_use_namespace(namespace) => {
-                filter.add_part(namespace, part, &snapshot, caller);
+                filter.add_part(namespace, part, &view, caller);
             }
             ChangeSubject::Settings | ChangeSubject::Node(_) | ChangeSubject::InNamespace { .. } => {}
         }

@@ -2,7 +2,7 @@
 //! console, the command line and scripts all reach it through the router of `orana-server`.
 //!
 //! ```text
-//!  (&Caller, request of orana-api) ─▶ Operations ─▶ decision over a Snapshot ─▶ command ─▶ response of orana-api
+//!  (&Caller, request of orana-api) ─▶ Operations ─▶ decision over a View ─▶ command ─▶ response of orana-api
 //! ```
 //!
 //! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its scopes. Services and

@@ -11,7 +11,7 @@ use orana_api::overview::{
     SelfCheck,
 };
 use orana_api::{Message, message};
-use orana_catalog::Snapshot;
+use orana_catalog::View;
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
@@ -453,8 +453,8 @@ fn check_writers(state: &State, caller: &Caller, now: Timestamp) -> Vec<Diagnost
     clients.into_iter().take(MAX_LISTED_CLIENTS).map(describe).collect()
 }
 
-fn check_releases(snapshot: &Snapshot) -> Option<Diagnostic> {
-    let services = services_in(snapshot, None);
+fn check_releases(view: &View) -> Option<Diagnostic> {
+    let services = services_in(view, None);
     let processes = services
         .iter()
         .flat_map(|service| service.providers().chain(service.registered_consumers.iter()));
@@ -541,23 +541,23 @@ impl Operations {
                 message!(HintOpenMonitor, "Restrict access to this port with a firewall."),
             ));
         }
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
             for protocol in &operations.access.policy().plain_logins {
                 let ports = &operations.config.ports;
-                diagnostics.push(check_plain_logins(*protocol, ports, snapshot.state(), wall_time()));
+                diagnostics.push(check_plain_logins(*protocol, ports, view.state(), wall_time()));
             }
             // These would tell one team which attacks on the others are worth trying.
             if caller.sees_everything() {
-                diagnostics.extend(check_secrets(snapshot.state()));
-                diagnostics.extend(check_imported_sessions(snapshot.state()));
+                diagnostics.extend(check_secrets(view.state()));
+                diagnostics.extend(check_imported_sessions(view.state()));
             }
-            diagnostics.extend(check_writers(snapshot.state(), &caller, wall_time()));
-            diagnostics.extend(check_releases(&snapshot));
+            diagnostics.extend(check_writers(view.state(), &caller, wall_time()));
+            diagnostics.extend(check_releases(&view));
             diagnostics.sort_by_key(|diagnostic| diagnostic.level);
             Ok(SelfCheck {
-                revision: snapshot.revision,
+                revision: view.revision,
                 diagnostics,
             })
         })

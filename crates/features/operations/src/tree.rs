@@ -9,7 +9,7 @@ use orana_api::tree::{
     ChildNode, GetNode, ListNodes, Node, NodeAclEntry, NodeEncoding, NodeList, NodeStat, NodeWatchers,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{ClientScope, ConfigId, Snapshot, read_tree_node, tree_data};
+use orana_catalog::{ClientScope, ConfigId, View, read_tree_node, tree_data};
 use orana_core::percent;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
@@ -160,8 +160,8 @@ impl<'s> OpenNode<'s> {
     }
 
     /// The id of the service that the node lists, or those of service and instance that it stands for.
-    fn service(&self, snapshot: &Snapshot, data: &[u8]) -> Option<(String, Option<String>)> {
-        let in_tree = snapshot.services();
+    fn service(&self, view: &View, data: &[u8]) -> Option<(String, Option<String>)> {
+        let in_tree = view.services();
         let mut in_tree = in_tree.filter(|service| service.id.directory().namespace.is_public());
         let (directory, name) = path::split(&self.path)?;
         let is_registration = self.node.registration().is_some()
@@ -182,10 +182,10 @@ impl<'s> OpenNode<'s> {
     }
 
     #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
-    fn describe(&self, shown_path: String, table: ClientTable, snapshot: &Snapshot, caller: &Caller) -> Node {
-        let stored_data = self.data(snapshot.state());
+    fn describe(&self, shown_path: String, table: ClientTable, view: &View, caller: &Caller) -> Node {
+        let stored_data = self.data(view.state());
         let config = permissions::config_at(&self.path);
-        let is_protected = config.as_ref().is_some_and(|id| id.is_protected(snapshot.state()));
+        let is_protected = config.as_ref().is_some_and(|id| id.is_protected(view.state()));
         let may_read = permissions::is_granted(caller, &self.path) && (!is_protected || caller.overrides_acls());
         let (data, encoding) = if may_read {
             permissions::shown_data(&stored_data, sees_node_secrets(caller, &self.path))
@@ -193,9 +193,9 @@ impl<'s> OpenNode<'s> {
             (String::new(), NodeEncoding::Redacted)
         };
         let owner = lease_of(self.node).and_then(|lease| table.clients.iter().find(|client| client.holds(lease)));
-        let (service, instance) = self.service(snapshot, &stored_data).unzip();
+        let (service, instance) = self.service(view, &stored_data).unzip();
         Node {
-            revision: snapshot.revision,
+            revision: view.revision,
             path: shown_path,
             data,
             encoding,
@@ -267,9 +267,9 @@ impl Operations {
         });
         let stored = stored.await?;
         let scope = ClientScope::Nodes(vec![stored.as_str().into(), path::parent(&stored).into()]);
-        self.with_clients(caller, scope, move |table, snapshot, caller| {
-            let node = open_node(snapshot.state(), &shown, caller)?;
-            Ok(node.describe(shown, table, snapshot, caller))
+        self.with_clients(caller, scope, move |table, view, caller| {
+            let node = open_node(view.state(), &shown, caller)?;
+            Ok(node.describe(shown, table, view, caller))
         })
         .await
     }

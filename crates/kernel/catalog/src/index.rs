@@ -29,7 +29,7 @@ pub use listing::{IgnoredEntry, InstanceGroup, Listing};
 
 /// A larger directory is read from a copy of the state, so that writes do not wait.
 const MAX_LOCKED_ENTRIES: usize = 500;
-/// If more directories change between two snapshots, the next snapshot compares all of them.
+/// If more directories change between two views, the next view compares all of them.
 const MAX_CHANGED_DIRECTORIES: usize = 10_000;
 
 pub(crate) struct DirectoryIndex {
@@ -51,7 +51,7 @@ struct IndexTable {
     by_capitals: HashMap<String, BTreeSet<Arc<str>>, RandomState>,
     /// The entries that the background task must look at.
     due: Vec<Arc<IndexEntry>>,
-    /// The directories that have changed since the last snapshot; `None` stands for all.
+    /// The directories that have changed since the last view; `None` stands for all.
     changed: Option<HashSet<ServiceDirectory, RandomState>>,
     /// Counts the changes.
     generation: u64,

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!  state ─▶ feed.rs ─┬─▶ index/ ─▶ Listing ─┬─▶ listed() ─▶ adapters, with a cache of encoded lists
-//!                    │                      └─▶ Snapshot of all Services ─▶ operators
+//!                    │                      └─▶ View of all Services ─▶ operators
 //!                    └─▶ config/watches.rs ─▶ listeners of configurations
 //!  adapter ─▶ register, change_setting, ConfigPlan ─▶ command ─▶ state
 //! ```
@@ -29,6 +29,7 @@ mod service;
 mod site_copy;
 mod site_link;
 mod subscriber;
+mod view;
 
 pub use api_terms::{describe_member_role, describe_provisional, describe_state_check};
 pub use catalog::{Author, Catalog, CatalogConfig};
@@ -52,8 +53,8 @@ pub use namespace::{Namespace, NamespaceLabel};
 pub use orana_state::CorruptRecord;
 pub use service::{
     ClusterSettings, Consumer, ConsumerGroup, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector,
-    Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, Snapshot, application_directory,
-    cluster_of_zone, is_cluster_name, protected_spelling, selects_cluster,
+    Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, application_directory, cluster_of_zone,
+    is_cluster_name, protected_spelling, selects_cluster,
 };
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;
@@ -65,3 +66,4 @@ pub use subscriber::{
     ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberIndex,
     SubscriberReport, SubscriberSource,
 };
+pub use view::View;

@@ -10,7 +10,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State, Zxid};
 use serde::{Deserialize, Serialize};
 
-use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, Snapshot};
+use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, View};
 
 /// A namespace.
 #[derive(Clone, Debug, PartialEq)]
@@ -71,9 +71,9 @@ impl Namespace {
     ///
     /// # Errors
     /// If a record cannot be read.
-    pub fn all(snapshot: &Snapshot) -> Result<Vec<Namespace>, CorruptRecord> {
-        let state = snapshot.state();
-        let counts = snapshot.service_counts();
+    pub fn all(view: &View) -> Result<Vec<Namespace>, CorruptRecord> {
+        let state = view.state();
+        let counts = view.service_counts();
         let released = ConfigId::with_canary_release(state, None);
         let has_configs = |namespace: &&str| {
             let mut groups = state.record_names(Area::Configs, &[namespace]);

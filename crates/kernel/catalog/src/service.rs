@@ -6,7 +6,6 @@ mod id;
 mod permissions;
 mod removal;
 mod settings;
-mod snapshot;
 mod sources;
 mod table;
 
@@ -22,13 +21,13 @@ use crate::{IgnoredEntry, Instance, Subscriber};
 
 pub use clusters::{cluster_of_zone, is_cluster_name, selects_cluster};
 pub use consumers::ConsumerGroup;
+pub(crate) use consumers::{any_interface_directory, is_redundant};
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
 pub use permissions::protected_spelling;
 pub(crate) use removal::EmptyServices;
 pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
-pub(crate) use snapshot::ServiceCache;
-pub use snapshot::Snapshot;
-pub(crate) use sources::ApplicationProvider;
+pub(crate) use sources::{ApplicationProvider, ListingsByDirectory, ServiceSources, mapped_directories};
+pub(crate) use table::ServiceTable;
 
 /// How the instances of a service are registered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -202,7 +201,7 @@ impl Service {
 }
 
 /// The interface of a directory of providers or consumers, without version and group.
-fn interface_of(directory: &ServiceDirectory) -> Option<ServiceKey> {
+pub(crate) fn interface_of(directory: &ServiceDirectory) -> Option<ServiceKey> {
     tree::category_of_directory(&directory.path)?;
     let (_, name) = path::split(path::parent(&directory.path))?;
     let interface = percent::decode(name).unwrap_or(name.into());
@@ -210,7 +209,7 @@ fn interface_of(directory: &ServiceDirectory) -> Option<ServiceKey> {
 }
 
 /// Another directory of the same interface; `None` for an application.
-fn sibling(directory: &ServiceDirectory, category: Category) -> Option<ServiceDirectory> {
+pub(crate) fn sibling(directory: &ServiceDirectory, category: Category) -> Option<ServiceDirectory> {
     tree::category_of_directory(&directory.path)?;
     let path = format!("{}/{}", path::parent(&directory.path), category.name());
     Some(ServiceDirectory::new(&directory.namespace, &path))

@@ -259,9 +259,9 @@ impl NamingService {
             return Ok(Vec::new());
         };
         let listing = self.catalog.blocking(move |catalog| {
-            let snapshot = catalog.unrestricted_view_blocking();
+            let view = catalog.unrestricted_view_blocking();
             let mut ids = Vec::new();
-            for service in snapshot.services().filter(|service| service.id.namespace == namespace) {
+            for service in view.services().filter(|service| service.id.namespace == namespace) {
                 let id = &service.id;
                 if !service_id(&namespace, &id.group, &id.name).is_ok_and(|named| named == *id) {
                     continue;

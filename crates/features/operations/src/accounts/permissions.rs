@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orana_access::{AccountKind, Caller, Role, RoleBinding};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, PermissionDecision};
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, Snapshot};
+use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, View};
 use orana_core::NamespaceId;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
@@ -43,7 +43,7 @@ impl Resource {
     }
 }
 
-fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> ApiResult<Resource> {
+fn find_resource(view: &View, request: &CheckPermission) -> ApiResult<Resource> {
     let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE))?;
     let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
     let Some(resource) = &request.resource else {
@@ -52,14 +52,14 @@ fn find_resource(snapshot: &Snapshot, request: &CheckPermission) -> ApiResult<Re
     match resource.split_once(':') {
         Some(("service", name)) => {
             let found = ServiceRef::new(name, &Some(namespace.to_string()), &request.group)
-                .find_all(snapshot)
+                .find_all(view)
                 .pop();
             let path = ServiceId::new(&namespace, group, name).directory().path.to_string();
             Ok(found.map_or(Resource::Path(namespace, path), Resource::Service))
         }
         Some(("config", data_id)) => {
             let id = ConfigId::new(&namespace, group, data_id)?;
-            let services = snapshot.named_by_rule(&id);
+            let services = view.named_by_rule(&id);
             Ok(Resource::Config(id, services))
         }
         Some(("path", path)) if path.starts_with('/') => Ok(Resource::Path(namespace, path.to_owned())),

@@ -9,7 +9,7 @@ use orana_api::clients::{ClientUse, UseKind, UseState};
 use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{Message, Protocol, message};
-use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, Snapshot};
+use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, View};
 use orana_core::NamespaceId;
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
@@ -69,8 +69,8 @@ impl AskedName {
     }
 
     /// The config in the specified group, or else in the default group, or else in any.
-    fn find_config(&self, snapshot: &Snapshot) -> Option<ConfigId> {
-        let mut ids = snapshot.config_ids(&self.namespace);
+    fn find_config(&self, view: &View) -> Option<ConfigId> {
+        let mut ids = view.config_ids(&self.namespace);
         ids.retain(|id| id.display_data_id() == self.name && self.group.as_ref().is_none_or(|one| **one == *id.group));
         ids.into_iter().min_by_key(|id| *id.group != *DEFAULT_GROUP)
     }
@@ -152,12 +152,12 @@ impl Operations {
         });
         let (mut requests, is_stale, may_use_any_service) = find_requests.await?;
 
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let worst = requests.first().filter(|_| request.client.is_some());
         if let Some(worst) = worst {
             asked = AskedName::of_row(&worst.request);
         }
-        let mut verdict = self.judge_name(caller, &snapshot, asked.clone()).await?;
+        let mut verdict = self.judge_name(caller, &view, asked.clone()).await?;
         if let Some(near_match) = worst.and_then(|worst| worst.request.near_match.as_ref()) {
             verdict.reasons.truncate(1);
             verdict.reasons.extend(near_match.differences.iter().cloned());
@@ -166,7 +166,7 @@ impl Operations {
             verdict.resolves = false;
         }
         if let (Some(client), None) = (&request.client, worst)
-            && (!may_use_any_service || !asked.namespace.is_public() || asked.find_config(&snapshot).is_some())
+            && (!may_use_any_service || !asked.namespace.is_public() || asked.find_config(&view).is_some())
         {
             let reason = message!(
                 ExplainClientAbsent,
@@ -197,7 +197,7 @@ impl Operations {
         let total = requests.len();
         requests.truncate(MAX_REQUESTS);
         Ok(NameExplanation {
-            revision: snapshot.revision,
+            revision: view.revision,
             resolves: verdict.resolves,
             reasons: verdict.reasons,
             total,
@@ -205,28 +205,23 @@ impl Operations {
         })
     }
 
-    async fn judge_name(
-        self: &Arc<Self>,
-        caller: &Caller,
-        snapshot: &Snapshot,
-        asked: AskedName,
-    ) -> ApiResult<Verdict> {
+    async fn judge_name(self: &Arc<Self>, caller: &Caller, view: &View, asked: AskedName) -> ApiResult<Verdict> {
         let namespace = Some(asked.namespace.to_string());
-        let mut services = ServiceRef::new(&asked.name, &namespace, &asked.group).find_all(snapshot);
+        let mut services = ServiceRef::new(&asked.name, &namespace, &asked.group).find_all(view);
         services.retain(|service| service.provider_count() > 0 && may_read_details(service, caller));
         if !services.is_empty() {
-            let reasons = self.describe_availability(snapshot, services).await?;
+            let reasons = self.describe_availability(view, services).await?;
             return Ok(Verdict {
                 resolves: reasons.iter().any(|(is_available, _)| *is_available),
                 reasons: reasons.into_iter().flat_map(|(_, reasons)| reasons).collect(),
             });
         }
         let departures = self.last_departures(caller, asked.readings().iter()).await;
-        let snapshot = snapshot.clone();
+        let view = view.clone();
         self.blocking(move |_| {
-            if let Some(id) = asked.find_config(&snapshot) {
+            if let Some(id) = asked.find_config(&view) {
                 let mut verdict = Verdict::new(true, message!(ExplainConfigExists, "`{id}` exists", id = id));
-                if snapshot.config(&id).is_ok_and(|config| !config.canary.is_empty()) {
+                if view.config(&id).is_ok_and(|config| !config.canary.is_empty()) {
                     verdict.reasons.push(message!(
                         ExplainCanaryRelease,
                         "a canary release is in progress; its clients get its content, also after later changes"
@@ -235,15 +230,15 @@ impl Operations {
                 return Ok(verdict);
             }
             let mut index = NameIndex::default();
-            index.add_services(&snapshot);
-            add_configs(&mut index, &snapshot);
+            index.add_services(&view);
+            add_configs(&mut index, &view);
             let deadline = Instant::now() + TYPO_SEARCH_TIME;
             let readings = asked.readings();
             let similar = readings.iter().find_map(|name| {
                 let similar = index.nearest(name, deadline)?;
                 let is_likely = departures
                     .get(name)
-                    .is_none_or(|at| may_have_moved(&snapshot, &similar.name, *at));
+                    .is_none_or(|at| may_have_moved(&view, &similar.name, *at));
                 is_likely.then(|| similar.describe(name))
             });
             let unmapped = readings.iter().find_map(|name| {

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_api::diagnosis::NearMatch;
 use orana_api::{Message, message};
-use orana_catalog::{ConfigId, ServiceId, ServiceKind, Snapshot};
+use orana_catalog::{ConfigId, ServiceId, ServiceKind, View};
 
 /// The file extensions that Spring Cloud Alibaba and other config clients append to a data ID.
 const EXTENSIONS: [&str; 7] = ["yaml", "yml", "properties", "json", "xml", "toml", "conf"];
@@ -286,10 +286,10 @@ fn explain(part: NamePart, requested: &RequestedName, actual: &RequestedName) ->
 }
 
 impl NameIndex {
-    pub(super) fn add_services(&mut self, snapshot: &Snapshot) {
+    pub(super) fn add_services(&mut self, view: &View) {
         let mut providers_of_interfaces = BTreeSet::new();
         let mut applications = Vec::new();
-        for service in snapshot.services() {
+        for service in view.services() {
             if service.kind == ServiceKind::Interface {
                 let mapped = service.mapped_applications.iter().map(String::as_str);
                 let names = mapped.chain(service.provided_by.iter().map(|name| &**name));

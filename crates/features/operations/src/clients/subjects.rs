@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{ConfigId, Service, ServiceId, Snapshot, SubscriptionTarget};
+use orana_catalog::{ConfigId, Service, ServiceId, SubscriptionTarget, View};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -70,7 +70,7 @@ impl NameLookup {
 }
 
 pub(super) struct SubjectResolver<'s> {
-    snapshot: &'s Snapshot,
+    view: &'s View,
     pub(super) caller: &'s Caller,
     settled_revision: Option<i64>,
     /// Clients choose how many filters there are, so the instances of a service are decoded only once.
@@ -152,13 +152,9 @@ impl ResolvedSubject {
 }
 
 impl<'s> SubjectResolver<'s> {
-    pub(super) fn new(
-        snapshot: &'s Snapshot,
-        caller: &'s Caller,
-        settled_revision: Option<i64>,
-    ) -> SubjectResolver<'s> {
+    pub(super) fn new(view: &'s View, caller: &'s Caller, settled_revision: Option<i64>) -> SubjectResolver<'s> {
         SubjectResolver {
-            snapshot,
+            view,
             caller,
             settled_revision,
             clusters: RefCell::default(),
@@ -190,7 +186,7 @@ impl<'s> SubjectResolver<'s> {
     }
 
     fn lists(&self, directory: &ServiceDirectory, name: Option<&str>, clusters: &str) -> Vec<ResolvedSubject> {
-        let in_directory = self.snapshot.in_directory(directory);
+        let in_directory = self.view.in_directory(directory);
         let subscribed = in_directory.filter(|service| name.is_none_or(|name| *service.id.name == *name));
         let subscribed: Vec<&Service> = subscribed.map(Arc::as_ref).collect();
         // A watch of an interface's directory covers all its versions, so it does not tell which one the client wants.
@@ -198,7 +194,7 @@ impl<'s> SubjectResolver<'s> {
         let is_countable = |service: &Service| service.hidden_applications.is_empty();
         // A mapping without metadata, or to a hidden application, can stand for any version.
         let has_unconfirmed = self
-            .snapshot
+            .view
             .in_directory(directory)
             .any(|service| service.unconfirmed > 0 || !is_countable(service));
         let lookup = |id: &ServiceId, providers: usize| {
@@ -241,11 +237,11 @@ impl<'s> SubjectResolver<'s> {
 
     #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
-        if !self.snapshot.shows_config(id) {
+        if !self.view.shows_config(id) {
             return None;
         }
         // A corrupted record exists, too.
-        let config = self.snapshot.config(id).ok();
+        let config = self.view.config(id).ok();
         let is_missing = config.as_ref().is_some_and(|config| !config.exists());
         let mut row = ClientUse {
             group: Some(id.group.to_string()),
@@ -266,7 +262,7 @@ impl<'s> SubjectResolver<'s> {
             is_settled = changes.max().map(|zxid| zxid.0) <= self.settled_revision;
             // During a canary release, listeners hold different versions.
             if config.canary.is_empty() {
-                let state = self.snapshot.state();
+                let state = self.view.state();
                 row.version = state
                     .versions(&id.history_path(state))
                     .next()
@@ -290,10 +286,10 @@ impl<'s> SubjectResolver<'s> {
         if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));
         }
-        let shown = permissions::shown_path(self.snapshot.state(), path, self.caller);
+        let shown = permissions::shown_path(self.view.state(), path, self.caller);
         Vec::from_iter(shown.map(|shown| {
             let row = ClientUse {
-                state: self.snapshot.state().node(path).is_none().then_some(UseState::Missing),
+                state: self.view.state().node(path).is_none().then_some(UseState::Missing),
                 ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
             };
             ResolvedSubject::new(row, 0)

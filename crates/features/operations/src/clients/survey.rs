@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::diagnosis::NearMatch;
-use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, Snapshot};
+use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, View};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
@@ -112,10 +112,10 @@ impl SurveyCache {
 }
 
 impl ClientSurvey {
-    fn new(table: ClientTable, snapshot: &Snapshot) -> ApiResult<ClientSurvey> {
+    fn new(table: ClientTable, view: &View) -> ApiResult<ClientSurvey> {
         let facts = Vec::from_iter(table.clients.iter().map(KnownClient::facts));
         let processes = join_connections(&facts);
-        let mapped = mapped_applications(snapshot);
+        let mapped = mapped_applications(view);
         let mut requests = Vec::new();
         let mut mistakes = Vec::new();
         for (position, process) in processes.iter().enumerate() {
@@ -142,17 +142,17 @@ impl ClientSurvey {
         let mut index = NameIndex::default();
         let mut unanswered = requests.iter().flat_map(|process| &process.unanswered);
         if unanswered.clone().any(RequestedName::is_config) {
-            add_configs(&mut index, snapshot);
+            add_configs(&mut index, view);
         }
         if unanswered.any(|name| !name.is_config()) {
-            index.add_services(snapshot);
+            index.add_services(view);
         }
         let deadline = Instant::now() + TYPO_SEARCH_TIME;
         mistakes.extend(find_mistakes(&requests, &index, deadline));
-        let namespaces = Namespace::all(snapshot)?.into_iter();
+        let namespaces = Namespace::all(view)?.into_iter();
         Ok(ClientSurvey {
             existing_namespaces: namespaces.map(|namespace| namespace.id.to_string()).collect(),
-            awaited: awaited_services(&requests, snapshot),
+            awaited: awaited_services(&requests, view),
             departures: BTreeMap::new(),
             table,
             processes,
@@ -199,8 +199,8 @@ impl ClientSurvey {
     }
 }
 
-fn awaited_services(requests: &[ProcessRequests], snapshot: &Snapshot) -> BTreeMap<RequestedName, Vec<usize>> {
-    let exists = |id: &ServiceId| snapshot.in_directory(id.directory()).any(|service| service.id == *id);
+fn awaited_services(requests: &[ProcessRequests], view: &View) -> BTreeMap<RequestedName, Vec<usize>> {
+    let exists = |id: &ServiceId| view.in_directory(id.directory()).any(|service| service.id == *id);
     let mut awaited: BTreeMap<RequestedName, Vec<usize>> = BTreeMap::new();
     for (position, process) in requests.iter().enumerate() {
         for name in process.missing_services() {
@@ -212,9 +212,9 @@ fn awaited_services(requests: &[ProcessRequests], snapshot: &Snapshot) -> BTreeM
 }
 
 #[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
-pub(super) fn add_configs(index: &mut NameIndex, snapshot: &Snapshot) {
-    for id in ConfigId::all(snapshot.state(), None) {
-        if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && snapshot.shows_config(&id) {
+pub(super) fn add_configs(index: &mut NameIndex, view: &View) {
+    for id in ConfigId::all(view.state(), None) {
+        if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && view.shows_config(&id) {
             index.add(RequestedName::Config(id));
         }
     }
@@ -222,9 +222,9 @@ pub(super) fn add_configs(index: &mut NameIndex, snapshot: &Snapshot) {
 
 /// Dubbo never removes an application from a mapping, and its consumers subscribe to all of them. Their request for the
 /// interface is the one that counts.
-fn mapped_applications(snapshot: &Snapshot) -> BTreeSet<RequestedName> {
+fn mapped_applications(view: &View) -> BTreeSet<RequestedName> {
     let mut names = BTreeSet::new();
-    for service in snapshot.services() {
+    for service in view.services() {
         for application in &service.mapped_applications {
             let id = ServiceId::new(&service.id.namespace, &service.id.group, application);
             names.insert(RequestedName::Service(id));
@@ -235,13 +235,11 @@ fn mapped_applications(snapshot: &Snapshot) -> BTreeSet<RequestedName> {
 
 /// Whether a service that lost its last instance at `left_at` may have been redeployed under the similar name. Otherwise it
 /// is simply down, and the similar name belongs to another environment.
-pub(super) fn may_have_moved(snapshot: &Snapshot, similar: &RequestedName, left_at: Timestamp) -> bool {
+pub(super) fn may_have_moved(view: &View, similar: &RequestedName, left_at: Timestamp) -> bool {
     let RequestedName::Service(id) = similar else {
         return true;
     };
-    let services = snapshot
-        .in_directory(id.directory())
-        .filter(|service| service.id == *id);
+    let services = view.in_directory(id.directory()).filter(|service| service.id == *id);
     let mut providers = services.flat_map(|service| service.providers());
     providers.all(|provider: &Instance| provider.primary().started_at + DEPLOYMENT_TIME >= left_at)
 }
@@ -258,17 +256,15 @@ impl Operations {
             return Ok(survey);
         }
         // The permit stays with the work, which goes on if the request is canceled.
-        let build = move |table, snapshot: &Snapshot, _: &Caller| {
-            Ok((ClientSurvey::new(table, snapshot)?, snapshot.clone(), permit))
-        };
-        let (mut survey, snapshot, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
+        let build = move |table, view: &View, _: &Caller| Ok((ClientSurvey::new(table, view)?, view.clone(), permit));
+        let (mut survey, view, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
 
         let requested = Vec::from_iter(survey.mistakes.iter().map(|one| (&one.requested, one.process)));
         let requested = survey.in_turns(requested, &self.member.clone_state());
         let departures = self.last_departures(caller, requested.into_iter()).await;
         for mistake in &survey.mistakes {
             let left_at = departures.get(&mistake.requested);
-            let is_lost = left_at.is_some_and(|at| !may_have_moved(&snapshot, &mistake.meant.name, *at));
+            let is_lost = left_at.is_some_and(|at| !may_have_moved(&view, &mistake.meant.name, *at));
             if is_lost && mistake.meant.parts != [NamePart::RegisterMode] {
                 survey.lost.insert(mistake.requested.clone());
             }

@@ -13,7 +13,7 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{
-    ClientLabel, ClientReport, DeliveryReceipt, Instance, MemberClients, Registration, Service, ServiceId, Snapshot,
+    ClientLabel, ClientReport, DeliveryReceipt, Instance, MemberClients, Registration, Service, ServiceId, View,
 };
 use orana_core::Timestamp;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -174,10 +174,10 @@ impl ClientTable {
     pub(super) fn new(
         responses: Vec<MemberClients>,
         settled_revision: Option<i64>,
-        snapshot: &Snapshot,
+        view: &View,
         caller: &Caller,
     ) -> ClientTable {
-        let resolver = SubjectResolver::new(snapshot, caller, settled_revision);
+        let resolver = SubjectResolver::new(view, caller, settled_revision);
         let mut builder = TableBuilder::default();
         let mut unresponsive_members = Vec::new();
         for response in responses {
@@ -187,12 +187,12 @@ impl ClientTable {
             }
         }
         let readable = |service: &&Arc<Service>| may_read_details(service, caller);
-        for service in snapshot.services().filter(readable) {
+        for service in view.services().filter(readable) {
             for (position, instance) in service.instances.iter().enumerate() {
-                builder.add_instance(snapshot, service, position, instance, UseKind::Registers);
+                builder.add_instance(view, service, position, instance, UseKind::Registers);
             }
             for (position, instance) in service.registered_consumers.iter().enumerate() {
-                builder.add_instance(snapshot, service, position, instance, UseKind::Calls);
+                builder.add_instance(view, service, position, instance, UseKind::Calls);
             }
         }
         let mut clients = builder.clients;
@@ -305,7 +305,7 @@ impl TableBuilder {
 
     fn add_instance(
         &mut self,
-        snapshot: &Snapshot,
+        view: &View,
         service: &Arc<Service>,
         position: usize,
         instance: &Instance,
@@ -315,7 +315,7 @@ impl TableBuilder {
             let Some(lease) = registration.lease else {
                 continue;
             };
-            let Some(owner) = self.owner(snapshot, service, instance, registration, lease) else {
+            let Some(owner) = self.owner(view, service, instance, registration, lease) else {
                 continue;
             };
             let client = &mut self.clients[owner];
@@ -334,10 +334,10 @@ impl TableBuilder {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the snapshot has returned the instance")]
+    #[expect(clippy::disallowed_methods, reason = "the view has returned the instance")]
     fn owner(
         &mut self,
-        snapshot: &Snapshot,
+        view: &View,
         service: &Service,
         instance: &Instance,
         registration: &Registration,
@@ -361,7 +361,7 @@ impl TableBuilder {
                 protocol,
                 host,
                 port: 0,
-                account: snapshot.state().lease_account(lease),
+                account: view.state().lease_account(lease),
             },
             kind,
         ))

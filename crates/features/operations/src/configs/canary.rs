@@ -16,8 +16,8 @@ use orana_api::configs::{
 };
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
-    Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot,
-    StageAudience, Version,
+    Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience,
+    Version, View,
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
@@ -320,10 +320,10 @@ impl Operations {
     /// Lists the clients of all members that follow a configuration.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn list_listeners(self: &Arc<Self>, caller: &Caller, request: ListListeners) -> ApiResult<ListenerList> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = snapshot.config(&id)?;
-        let latest = describe_current(snapshot.state(), &config)?;
-        drop(snapshot);
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let config = view.config(&id)?;
+        let latest = describe_current(view.state(), &config)?;
+        drop(view);
         let (listeners, unresponsive_members) = self.catalog.ask_for_listeners(&id).await;
         Ok(ListenerList {
             latest,
@@ -343,8 +343,8 @@ impl Operations {
         caller: &Caller,
         request: StartCanaryRelease,
     ) -> ApiResult<CanaryResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let config = snapshot.config(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let config = view.config(&id)?;
         check_no_rollout(&config)?;
         let mut receivers = self.describe_listeners(caller, &config).await;
         let audience = requested_audience(&request, &receivers)?;
@@ -389,8 +389,8 @@ impl Operations {
             named: Some(named),
             ..canary_write(&id, audience, Some(version))
         });
-        let mut revision = snapshot.config_revision();
-        let plan = plan_writes(snapshot, caller, &writes)?;
+        let mut revision = view.config_revision();
+        let plan = plan_writes(view, caller, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
             revision = self.catalog.commit(Author::Client(caller), note, plan).await?.0;
@@ -409,10 +409,10 @@ impl Operations {
         caller: &Caller,
         request: EndCanaryRelease,
     ) -> ApiResult<CanaryResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let config = snapshot.config(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let config = view.config(&id)?;
         require_release(&config)?;
-        let plan = plan_writes(snapshot, caller, &endings(&config))?;
+        let plan = plan_writes(view, caller, &endings(&config))?;
         let mut receivers = self.describe_listeners(caller, &config).await;
         receivers.retain(|listener| listener.canary);
         let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
@@ -426,12 +426,12 @@ impl Operations {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
-fn plan_writes(snapshot: Snapshot, caller: &Caller, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
+fn plan_writes(view: View, caller: &Caller, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {
         plan.add(
-            snapshot.state(),
-            &snapshot.named_by_rule(&write.id),
+            view.state(),
+            &view.named_by_rule(&write.id),
             Author::Client(caller),
             write,
         )?;

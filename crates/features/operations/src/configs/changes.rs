@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, Snapshot, recorded_writes};
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, View, recorded_writes};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Timestamp};
 use orana_member::wall_time;
@@ -46,13 +46,8 @@ fn parse_change_id(text: &str) -> ApiResult<Zxid> {
 }
 
 /// The interfaces that an application provides in one namespace.
-fn provided_interfaces(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    name: &str,
-    namespace: &str,
-) -> ApiResult<Vec<Arc<Service>>> {
-    let mut services = services_in(snapshot, Some(namespace));
+fn provided_interfaces(view: &View, caller: &Caller, name: &str, namespace: &str) -> ApiResult<Vec<Arc<Service>>> {
+    let mut services = services_in(view, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
         return Err(ApiError::not_found(message!(
@@ -79,11 +74,11 @@ fn provided_interfaces(
 }
 
 impl RuleTemplateScope {
-    fn find(snapshot: &Snapshot, caller: &Caller, request: &ApplyRuleTemplate) -> ApiResult<RuleTemplateScope> {
+    fn find(view: &View, caller: &Caller, request: &ApplyRuleTemplate) -> ApiResult<RuleTemplateScope> {
         let ids = request.service.as_ref().map_or(&[][..], |ids| &ids.0);
         let services = match &request.application {
             Some(name) if ids.is_empty() => provided_interfaces(
-                snapshot,
+                view,
                 caller,
                 name,
                 request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
@@ -91,7 +86,7 @@ impl RuleTemplateScope {
             None if (1..=MAX_SERVICES).contains(&ids.len()) => {
                 let find = |id: &String| {
                     find_service(
-                        snapshot,
+                        view,
                         caller,
                         ServiceRef::new(id, &request.namespace, &None).for_change(),
                     )
@@ -161,24 +156,24 @@ impl RuleTemplateScope {
 
 /// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
 /// name a configuration outside its scopes.
-fn check_change_permissions(snapshot: &Snapshot, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
+fn check_change_permissions(view: &View, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
     for config in audit::configs_of(entry) {
-        if !snapshot.shows_config(&config) {
+        if !view.shows_config(&config) {
             return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
         }
-        snapshot.check_config(caller, &config, Access::Read)?;
+        view.check_config(caller, &config, Access::Read)?;
     }
     Ok(())
 }
 
 #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
-fn describe_change(snapshot: &Snapshot, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
-    let state = snapshot.state();
+fn describe_change(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
+    let state = view.state();
     let entry = find_change(state, id)?;
     if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
         return Err(unknown_change(id.0));
     }
-    check_change_permissions(snapshot, caller, &entry)?;
+    check_change_permissions(view, caller, &entry)?;
     let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
         let write = PlannedWrite {
             id: made.id,
@@ -219,12 +214,12 @@ impl Operations {
             ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
         };
         for _ in 0..MAX_ATTEMPTS {
-            let snapshot = self.catalog.view(caller).await?;
+            let view = self.catalog.view(caller).await?;
             if let Some(earlier) = key
                 .as_ref()
-                .and_then(|key| snapshot.state().record(Area::IdempotencyKeys, &[key]))
+                .and_then(|key| view.state().record(Area::IdempotencyKeys, &[key]))
             {
-                let details = describe_change(&snapshot, caller, earlier.created)?;
+                let details = describe_change(&view, caller, earlier.created)?;
                 return Ok(ChangeResult {
                     id: Some(details.entry.id),
                     revision: details.entry.revision,
@@ -236,8 +231,8 @@ impl Operations {
                     validation_warnings: Vec::new(),
                 });
             }
-            let scope = RuleTemplateScope::find(&snapshot, caller, &request)?;
-            let book = self.rule_index(&snapshot).await?;
+            let scope = RuleTemplateScope::find(&view, caller, &request)?;
+            let book = self.rule_index(&view).await?;
             let template = request.clone();
             let mut change = self
                 .blocking(move |_| scope.plan(&book, &template, wall_time()))
@@ -249,7 +244,7 @@ impl Operations {
                     wall_time() + IDEMPOTENCY_PERIOD,
                 ));
             }
-            match self.publish(snapshot, caller, change, &options).await {
+            match self.publish(view, caller, change, &options).await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed => {}
                 result => return result,
             }
@@ -270,12 +265,12 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
     pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> ApiResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         // Before the plan, whose rejections name the configurations.
-        check_change_permissions(&snapshot, caller, &find_change(snapshot.state(), id)?)?;
-        let undo = plan_undo(snapshot.state(), id, AuditEvent::ChangeUndone)?;
+        check_change_permissions(&view, caller, &find_change(view.state(), id)?)?;
+        let undo = plan_undo(view.state(), id, AuditEvent::ChangeUndone)?;
         self.publish(
-            snapshot,
+            view,
             caller,
             undo,
             &ChangeOptions::new(request.dry_run, None, request.reason),

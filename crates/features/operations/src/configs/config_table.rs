@@ -120,14 +120,14 @@ impl ConfigTableCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{FixtureNode, snapshot_of_nodes};
+    use crate::fixture::{FixtureNode, view_of_nodes};
 
     fn state_with(data_ids: &[&str]) -> State {
         let node = |data_id: &&str| FixtureNode {
             path: format!("/dubbo/config/dubbo/{data_id}"),
             data: Some(b"a=1".to_vec()),
         };
-        snapshot_of_nodes(data_ids.iter().map(node)).state().clone()
+        view_of_nodes(data_ids.iter().map(node)).state().clone()
     }
 
     #[test]

@@ -106,8 +106,8 @@ impl Operations {
     /// Shows the caller's draft of a configuration, and its other editors.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> ApiResult<DraftStatus> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let state = snapshot.state();
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let state = view.state();
         let own = record_name(state, &id, &author_of(caller));
         let prefix = record_name(state, &id, "");
         let now = wall_time();

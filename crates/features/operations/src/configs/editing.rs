@@ -9,7 +9,7 @@ use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
-use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Snapshot, Version};
+use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -157,8 +157,8 @@ impl Operations {
     /// Shows a configuration with its listeners.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> ApiResult<api::Config> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = snapshot.config(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let config = view.config(&id)?;
         if !config.exists() {
             return Err(missing(&id));
         }
@@ -171,11 +171,11 @@ impl Operations {
         };
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_config_secrets(caller, &id));
-        let current = describe_current(snapshot.state(), &config)?;
+        let current = describe_current(view.state(), &config)?;
         let release = canary::open_release(&config);
-        let canary = release.map(|release| canary::describe_release(snapshot.state(), &config, release));
-        let rollout = rollout_state(snapshot.state(), &id)?;
-        drop(snapshot);
+        let canary = release.map(|release| canary::describe_release(view.state(), &config, release));
+        let rollout = rollout_state(view.state(), &id)?;
+        drop(view);
         let content = shown(config.version());
         let masked_content = visible_content(config.version(), false);
         let format = config.version().map_or("", |version| &version.attributes.format);
@@ -204,11 +204,11 @@ impl Operations {
 
     /// Checks and writes a configuration.
     pub async fn put_config(self: &Arc<Self>, caller: &Caller, request: PutConfig) -> ApiResult<WrittenConfig> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = snapshot.config(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let config = view.config(&id)?;
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone());
         let change = plan_put(&config, request, caller)?;
-        let change = self.publish(snapshot, caller, change, &options).await?;
+        let change = self.publish(view, caller, change, &options).await?;
         if !options.dry_run
             && let Err(error) = self.discard_draft(caller, &id).await
         {
@@ -227,15 +227,15 @@ impl Operations {
 
     /// Deletes a configuration, and ends its canary releases.
     pub async fn delete_config(self: &Arc<Self>, caller: &Caller, request: DeleteConfig) -> ApiResult<ChangeResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let config = snapshot.config(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let config = view.config(&id)?;
         let mut change = PlannedChange::new(AuditEvent::ConfigsDeleted(vec![id.to_name()]), Vec::new());
         add_deletion(&mut change, &config)?;
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&PlannedWrite::new(&config, None), caller)?;
         }
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
-        self.publish(snapshot, caller, change, &options).await
+        self.publish(view, caller, change, &options).await
     }
 
     /// Deletes several configurations as one change, which one undo reverses.
@@ -259,15 +259,15 @@ impl Operations {
             };
             ids.insert(ConfigId::new(&namespace, group, data_id)?);
         }
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let event = AuditEvent::ConfigsDeleted(ids.iter().map(ConfigId::to_name).collect());
         let mut change = PlannedChange::new(event, Vec::new());
         for id in &ids {
-            snapshot.check_config(caller, id, Access::Read)?;
-            add_deletion(&mut change, &snapshot.config(id)?)?;
+            view.check_config(caller, id, Access::Read)?;
+            add_deletion(&mut change, &view.config(id)?)?;
         }
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        self.publish(snapshot, caller, change, &options).await
+        self.publish(view, caller, change, &options).await
     }
 
     /// Finds the configuration of a request, and checks the permissions of the caller.
@@ -276,11 +276,11 @@ impl Operations {
         caller: &Caller,
         path: &ConfigPath,
         access: Access,
-    ) -> ApiResult<(Snapshot, ConfigId)> {
+    ) -> ApiResult<(View, ConfigId)> {
         let id = config_id(path)?;
-        let snapshot = self.catalog.view(caller).await?;
-        snapshot.check_config(caller, &id, access)?;
-        Ok((snapshot, id))
+        let view = self.catalog.view(caller).await?;
+        view.check_config(caller, &id, access)?;
+        Ok((view, id))
     }
 }
 

@@ -10,7 +10,7 @@ use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWri
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
     Access, Audience, Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service,
-    Snapshot, Version,
+    Version, View,
 };
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
@@ -217,9 +217,9 @@ impl Operations {
     /// Checks that configs still have these revisions. A change without writes has no command that would check it.
     async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> ApiResult<()> {
         self.catalog.catch_up().await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         for (id, changed) in bases {
-            if snapshot.config(id)?.changed != *changed {
+            if view.config(id)?.changed != *changed {
                 return Err(CatalogError::Replaced(id.display_data_id()).into());
             }
         }
@@ -230,7 +230,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn publish(
         self: &Arc<Self>,
-        snapshot: Snapshot,
+        view: View,
         caller: &Caller,
         mut change: PlannedChange,
         options: &ChangeOptions,
@@ -248,26 +248,26 @@ impl Operations {
             }
         }
         for write in &change.writes {
-            snapshot.check_config(caller, &write.id, Access::Write)?;
+            view.check_config(caller, &write.id, Access::Write)?;
         }
         let created = change
             .writes
             .iter()
             .filter(|write| write.before.is_none() && write.after.is_some());
         for namespace in BTreeSet::from_iter(created.map(|write| &write.id.namespace)) {
-            check_not_stray(&snapshot, caller, namespace)?;
+            check_not_stray(&view, caller, namespace)?;
         }
         change.validate()?;
         change
             .warnings
             .extend(self.warn_of_used_revisions(&change.writes).await?);
-        change.report_canary_releases(snapshot.state())?;
+        change.report_canary_releases(view.state())?;
         let mut plan = ConfigPlan::default();
-        let services = Vec::from_iter(change.writes.iter().flat_map(|write| snapshot.named_by_rule(&write.id)));
-        change.add_to(&mut plan, snapshot.state(), &services, Author::Client(caller))?;
-        let effect = self.find_effect(&snapshot, &mut change, options).await?;
-        let revision = snapshot.state().zxid();
-        drop(snapshot);
+        let services = Vec::from_iter(change.writes.iter().flat_map(|write| view.named_by_rule(&write.id)));
+        change.add_to(&mut plan, view.state(), &services, Author::Client(caller))?;
+        let effect = self.find_effect(&view, &mut change, options).await?;
+        let revision = view.state().zxid();
+        drop(view);
 
         let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
         let mut written = None;
@@ -303,7 +303,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     async fn find_effect(
         self: &Arc<Self>,
-        snapshot: &Snapshot,
+        view: &View,
         change: &mut PlannedChange,
         options: &ChangeOptions,
     ) -> ApiResult<Option<ChangeEffect>> {
@@ -311,9 +311,9 @@ impl Operations {
         if rules.is_empty() {
             return Ok(None);
         }
-        let book = self.rule_index(snapshot).await?;
+        let book = self.rule_index(view).await?;
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
-        let services = services_in(snapshot, None);
+        let services = services_in(view, None);
         for rule in &rules {
             if rule.removes_weights() {
                 change.warnings.push(message!(
@@ -323,7 +323,7 @@ impl Operations {
             }
             change
                 .warnings
-                .extend(unknown_methods::find(snapshot.state(), &services, rule));
+                .extend(unknown_methods::find(view.state(), &services, rule));
         }
         for service in services {
             if !rules.iter().any(|rule| governs(&rule.id, &service)) {

@@ -68,10 +68,10 @@ impl Operations {
         request: PromoteCanaryRelease,
     ) -> ApiResult<ChangeResult> {
         // A viewer may ask for a dry run. `publish` checks the permission to write.
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let change = plan_promotion(&snapshot.config(&id)?, &request, caller)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let change = plan_promotion(&view.config(&id)?, &request, caller)?;
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
-        let result = self.publish(snapshot, caller, change, &options).await?;
+        let result = self.publish(view, caller, change, &options).await?;
         if !request.dry_run
             && let Err(error) = self.discard_draft(caller, &id).await
         {

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::DeleteConfigs;
 use orana_api::{Message, TimeSpan, message};
-use orana_catalog::{ConfigId, MAX_CONFIG_BYTES, Snapshot};
+use orana_catalog::{ConfigId, MAX_CONFIG_BYTES, View};
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -19,14 +19,14 @@ use super::versions::content_size;
 use crate::Operations;
 
 /// The deletions of as many of the `unused` revisions as fit into one change, among those that the caller may delete.
-fn plan_pruning(snapshot: &Snapshot, caller: &Caller, unused: &[ConfigId]) -> ApiResult<Vec<PlannedWrite>> {
+fn plan_pruning(view: &View, caller: &Caller, unused: &[ConfigId]) -> ApiResult<Vec<PlannedWrite>> {
     let permitted = unused
         .iter()
-        .filter(|id| id.is_writable(&[], caller) && snapshot.shows_content(caller, id));
+        .filter(|id| id.is_writable(&[], caller) && view.shows_content(caller, id));
     let mut writes = Vec::new();
     let mut bytes = 0;
     for id in permitted.take(MAX_DELETIONS) {
-        let config = snapshot.config(id)?;
+        let config = view.config(id)?;
         bytes += content_size(config.version());
         if bytes > MAX_CONFIG_BYTES {
             break;
@@ -52,15 +52,15 @@ impl Operations {
         if !caller.may_use_namespace(&namespace) {
             return Err(caller.reject_foreign(&namespace).into());
         }
-        let snapshot = self.catalog.unrestricted_view().await?;
+        let view = self.catalog.unrestricted_view().await?;
         let (cutoff, planner) = (wall_time() - min_age.0, caller.clone());
         let planned =
-            self.blocking(move |_| plan_pruning(&snapshot, &planner, &snapshot.unused_revisions(&namespace, cutoff)?));
+            self.blocking(move |_| plan_pruning(&view, &planner, &view.unused_revisions(&namespace, cutoff)?));
         let writes = planned.await?;
         let event = AuditEvent::ConfigsDeleted(writes.iter().map(|write| write.id.to_name()).collect());
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        let view = self.catalog.view(caller).await?;
-        self.publish(view, caller, PlannedChange::new(event, writes), &options)
+        let own = self.catalog.view(caller).await?;
+        self.publish(own, caller, PlannedChange::new(event, writes), &options)
             .await
     }
 
@@ -74,10 +74,10 @@ impl Operations {
         if deleted.is_empty() {
             return Ok(Vec::new());
         }
-        let snapshot = self.catalog.unrestricted_view().await?;
+        let view = self.catalog.unrestricted_view().await?;
         self.blocking(move |_| {
             let namespaces = BTreeSet::from_iter(deleted.iter().map(|id| &id.namespace));
-            let in_use = namespaces.into_iter().flat_map(|namespace| snapshot.revisions_in_use(namespace));
+            let in_use = namespaces.into_iter().flat_map(|namespace| view.revisions_in_use(namespace));
             let warn = |id: ConfigId| {
                 message!(
                     RevisionInUse,

@@ -91,15 +91,15 @@ impl Operations {
     /// Shows the latest rollout of a config.
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_rollout(self: &Arc<Self>, caller: &Caller, request: GetRollout) -> ApiResult<RolloutDetails> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let open = open(snapshot.state(), &id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let open = open(view.state(), &id)?;
         let mut details = RolloutDetails {
             rollout: open.current(),
             content: None,
             diff: None,
         };
         if request.content
-            && let Some([before, after]) = contents(snapshot.state(), &id, &open.record)?
+            && let Some([before, after]) = contents(view.state(), &id, &open.record)?
         {
             let sees_secrets = sees_config_secrets(caller, &id);
             details.diff = Some(unified_diff(&before, &after, sees_secrets));
@@ -111,13 +111,13 @@ impl Operations {
     /// Lists the rollouts that are in progress or have ended in the past week.
     #[expect(clippy::disallowed_methods, reason = "`shows_content` filters by caller")]
     pub async fn list_rollouts(self: &Arc<Self>, caller: &Caller, request: ListRollouts) -> ApiResult<RolloutList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
-            let state = snapshot.state();
+            let state = view.state();
             let namespace = request.namespace.as_deref();
             let mut stored = stored_rollouts(state, namespace);
-            stored.retain(|(id, _)| snapshot.shows_content(&caller, id));
+            stored.retain(|(id, _)| view.shows_content(&caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));
             let mut rollouts = Vec::new();
             for (id, _) in stored.iter().take(MAX_LISTED) {
@@ -128,7 +128,7 @@ impl Operations {
             }
             rollouts.sort_by_key(|rollout| (!rollout.state.is_active(), Reverse(rollout.id)));
             Ok(RolloutList {
-                revision: snapshot.revision,
+                revision: view.revision,
                 rollouts,
             })
         })
@@ -160,25 +160,18 @@ impl Operations {
 
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     async fn try_change_rollout(self: &Arc<Self>, caller: &Caller, request: &ChangeRollout) -> ApiResult<Rollout> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let mut open = open(snapshot.state(), &id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let mut open = open(view.state(), &id)?;
         let transition = requested_transition(&open.current(), request)?;
         if request.time_only {
             open.record.rollout.policy.time_only = Some(true);
         }
         let mut listeners = listeners::StageableListeners::default();
         if matches!(transition, Transition::Resume | Transition::Advance) {
-            listeners = self.stageable_listeners(snapshot.state(), &open).await;
+            listeners = self.stageable_listeners(view.state(), &open).await;
         }
         let author = Author::Client(caller);
-        self.apply_transition(
-            &snapshot,
-            author,
-            open,
-            transition,
-            &listeners,
-            request.reason.as_deref(),
-        )
-        .await
+        self.apply_transition(&view, author, open, transition, &listeners, request.reason.as_deref())
+            .await
     }
 }

@@ -21,7 +21,7 @@ use orana_api::transfers::{
     CloneConfigs, ConflictPolicy, ExportConfigs, ExportedConfigs, ImportConfigs, TransferPlan, TransferStatus,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{ConfigId, Snapshot};
+use orana_catalog::{ConfigId, View};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -76,7 +76,7 @@ fn clone_target(
 }
 
 /// Reads the originals. Blocks.
-fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> ApiResult<TransferInput> {
+fn clone_input(view: &View, caller: &Caller, request: &CloneConfigs) -> ApiResult<TransferInput> {
     let from = parse_namespace("namespace", &request.namespace)?;
     let to = parse_namespace("to", &request.to)?;
     let mut renames = BTreeMap::new();
@@ -84,7 +84,7 @@ fn clone_input(snapshot: &Snapshot, caller: &Caller, request: &CloneConfigs) -> 
         renames.insert(parse_name(&from, source)?, parse_name(&to, target)?);
     }
     let group = request.group.as_deref();
-    let selection = Selection::read(snapshot, caller, &from, group, &request.configs)?;
+    let selection = Selection::read(view, caller, &from, group, &request.configs)?;
     let mut configs = Vec::new();
     for original in selection.configs {
         configs.push(IncomingConfig {
@@ -115,7 +115,7 @@ impl Operations {
             },
             options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
         };
-        let load = move |_: &Snapshot, _: &Caller| files::request_to_input(request);
+        let load = move |_: &View, _: &Caller| files::request_to_input(request);
         self.transfer(caller, order, load).await
     }
 
@@ -134,7 +134,7 @@ impl Operations {
             },
             options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
         };
-        let load = move |snapshot: &Snapshot, caller: &Caller| clone_input(snapshot, caller, &request);
+        let load = move |view: &View, caller: &Caller| clone_input(view, caller, &request);
         self.transfer(caller, order, load).await
     }
 
@@ -145,14 +145,14 @@ impl Operations {
         request: ExportConfigs,
     ) -> ApiResult<ExportedConfigs> {
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
             let group = request.group.as_deref();
             let namespace = parse_namespace("namespace", &request.namespace)?;
-            let selection = Selection::read(&snapshot, &caller, &namespace, group, &request.configs)?;
-            let exported = files::export(selection, &request, snapshot.revision)?;
+            let selection = Selection::read(&view, &caller, &namespace, group, &request.configs)?;
+            let exported = files::export(selection, &request, view.revision)?;
             if !request.dry_run {
                 caller.audit(AuditEvent::ConfigsExported {
                     namespace: namespace.to_string(),
@@ -167,7 +167,7 @@ impl Operations {
         self: &Arc<Self>,
         caller: &Caller,
         order: TransferRequest,
-        load: impl FnOnce(&Snapshot, &Caller) -> ApiResult<TransferInput> + Send + 'static,
+        load: impl FnOnce(&View, &Caller) -> ApiResult<TransferInput> + Send + 'static,
     ) -> ApiResult<TransferPlan> {
         // A dry run may use any binding. A clone would then show the secrets of a namespace in which the caller is only a
         // viewer as the new content of one in which it is not.
@@ -176,15 +176,15 @@ impl Operations {
             _ => caller.clone(),
         };
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let planner = caller.clone();
         let terms = order.terms;
         // The work keeps the permit, because it goes on if the client leaves.
         let planned = self.blocking(move |_| {
-            let plan = plan_transfer(&snapshot, &planner, load(&snapshot, &planner)?, terms)?;
-            Ok((snapshot, plan, permit))
+            let plan = plan_transfer(&view, &planner, load(&view, &planner)?, terms)?;
+            Ok((view, plan, permit))
         });
-        let (snapshot, mut plan, _permit) = planned.await?;
+        let (view, mut plan, _permit) = planned.await?;
 
         let conflicts = plan.rows.iter().filter(|row| row.status == TransferStatus::Changed);
         let conflicts = conflicts.count();
@@ -202,7 +202,7 @@ impl Operations {
         }
         // These texts are in use elsewhere. The rows report their errors.
         change.allows_invalid_rules = true;
-        let change = Box::pin(self.publish(snapshot, caller, change, &order.options)).await?;
+        let change = Box::pin(self.publish(view, caller, change, &order.options)).await?;
 
         if order.options.dry_run {
             let touched = plan.rows.iter().filter(|row| row.status != TransferStatus::Same);

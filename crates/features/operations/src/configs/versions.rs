@@ -214,10 +214,10 @@ fn describe_canary_changes(history: &[HistoryEntry], id: &ConfigId, changes: Vec
 impl Operations {
     /// Lists the history of a configuration.
     pub async fn list_versions(self: &Arc<Self>, caller: &Caller, request: ListVersions) -> ApiResult<VersionList> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = snapshot.history(&id)?;
-        let canary_changes = snapshot.canary_history(&id)?;
-        drop(snapshot);
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let history = view.history(&id)?;
+        let canary_changes = view.canary_history(&id)?;
+        drop(view);
         let mut selected = self.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
             if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
@@ -264,8 +264,8 @@ impl Operations {
         caller: &Caller,
         request: RestoreVersion,
     ) -> ApiResult<ChangeResult> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = snapshot.history(&id)?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
+        let history = view.history(&id)?;
         let entry = find_version(&history, &id, request.number)?;
         let Some(version) = entry.and_then(|entry| entry.version.clone()) else {
             let cause = message!(
@@ -275,7 +275,7 @@ impl Operations {
             );
             return Err(ApiError::conflict(cause));
         };
-        let config = snapshot.config(&id)?;
+        let config = view.config(&id)?;
         let write = PlannedWrite::new(&config, Some(version));
         if let Some(known) = &request.if_match {
             Precondition::Matches(known).check(&write, caller)?;
@@ -289,12 +289,12 @@ impl Operations {
         change.allows_invalid_rules = true;
         change.end_canary_release(&config);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        self.publish(snapshot, caller, change, &options).await
+        self.publish(view, caller, change, &options).await
     }
 
     async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> ApiResult<(ConfigId, Vec<HistoryEntry>)> {
-        let (snapshot, id) = self.open_config(caller, path, Access::Read).await?;
-        let history = snapshot.history(&id)?;
+        let (view, id) = self.open_config(caller, path, Access::Read).await?;
+        let history = view.history(&id)?;
         Ok((id, history))
     }
 }

@@ -29,7 +29,7 @@ use orana_access::{AccessDenied, Caller, Role};
 use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
 use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan, message};
-use orana_catalog::Snapshot;
+use orana_catalog::View;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -64,10 +64,10 @@ fn drain_sequence(state: &State) -> Zxid {
 
 /// The change that ends the drain with this id.
 #[expect(clippy::disallowed_methods, reason = "builds a command, not a response")]
-pub(crate) fn end_of_drain(snapshot: &Snapshot, id: &str, removal: RecordWrite) -> AuditedChange {
+pub(crate) fn end_of_drain(view: &View, id: &str, removal: RecordWrite) -> AuditedChange {
     let records = vec![removal];
-    match DrainRecord::read(snapshot.state(), id) {
-        Ok(Some(drain)) => DrainTarget::of_record(&drain).change(snapshot, records),
+    match DrainRecord::read(view.state(), id) {
+        Ok(Some(drain)) => DrainTarget::of_record(&drain).change(view, records),
         // Without a scope, the state reads all directories.
         _ => record_change(records),
     }
@@ -132,17 +132,15 @@ impl Operations {
             return Ok(target);
         }
         self.catalog.catch_up().await?;
-        let snapshot = self.catalog.unrestricted_view().await?;
+        let view = self.catalog.unrestricted_view().await?;
         let mut namespaces = BTreeSet::new();
-        for (service, instance) in target.instances(&snapshot) {
+        for (service, instance) in target.instances(&view) {
             if is_own_instance(caller, service.id.directory(), instance.application()) {
                 namespaces.insert(service.id.namespace.clone());
             }
         }
         match namespaces.len() {
-            0 if target.instances(&snapshot).is_empty() => {
-                Err(reject(caller, &target.id(), DrainRejection::NoInstance))
-            }
+            0 if target.instances(&view).is_empty() => Err(reject(caller, &target.id(), DrainRejection::NoInstance)),
             0 => Err(caller.reject_foreign(&target.id()).into()),
             1 => Ok(DrainTarget {
                 namespace: namespaces.pop_first(),
@@ -172,20 +170,20 @@ impl Operations {
         let recent_directories = self.recent_directories(caller, target).await?;
         // An attempt is repeated only if a concurrent drain has started or ended, so some drain always makes progress.
         let address = loop {
-            // Before the snapshot, whose services then include all drains up to this one.
+            // Before the view, whose services then include all drains up to this one.
             let sequence = self.member.read(drain_sequence);
             // An account may drain its own instances of an interface that it cannot read as a whole.
-            let snapshot = self.catalog.unrestricted_view().await?;
-            let target = target.confined_for(&snapshot, caller);
+            let view = self.catalog.unrestricted_view().await?;
+            let target = target.confined_for(&view, caller);
             let address = target.id();
             let record = self
-                .decide_drain(&snapshot, caller, &target, request, &recent_directories)
+                .decide_drain(&view, caller, &target, request, &recent_directories)
                 .await?;
             let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
             // If the existing drain has just ended, the new one must not inherit its progress.
             let save = record.save().expecting(record.changed);
-            let change = target.change(&snapshot, vec![save, next]);
-            drop(snapshot);
+            let change = target.change(&view, vec![save, next]);
+            drop(view);
             let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
             match self.commit(caller, note, change).await? {
                 Ok(_) => break address,
@@ -240,9 +238,9 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> ApiResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
-        let snapshot = self.catalog.unrestricted_view().await?;
-        let address = target.find(snapshot.state(), caller)?;
-        let may_end = match DrainRecord::read(snapshot.state(), &address) {
+        let view = self.catalog.unrestricted_view().await?;
+        let address = target.find(view.state(), caller)?;
+        let may_end = match DrainRecord::read(view.state(), &address) {
             Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
                 return Err(caller.reject_change(&address).into());
             }
@@ -253,8 +251,8 @@ impl Operations {
         if !may_end {
             return Err(not_drained(&address));
         }
-        let change = end_of_drain(&snapshot, &address, DrainRecord::removal(&address));
-        drop(snapshot);
+        let change = end_of_drain(&view, &address, DrainRecord::removal(&address));
+        drop(view);
         let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
         let Zxid(revision) = self.commit(caller, note, change).await??;
         Ok(EndedDrain {
@@ -270,17 +268,15 @@ impl Operations {
     pub(crate) async fn drains_at(
         &self,
         caller: &Caller,
-        snapshot: &Snapshot,
+        view: &View,
         address: &Address<'_>,
         namespace: Option<&str>,
     ) -> ApiResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
-        for drain in DrainRecord::visible_to(snapshot.state(), caller).drains {
+        for drain in DrainRecord::visible_to(view.state(), caller).drains {
             let drained = Address::parse(&drain.address);
             let is_related = if drain.is_whole_site() {
-                snapshot
-                    .instances_at(address)
-                    .any(|(_, instance)| !instance.is_remote())
+                view.instances_at(address).any(|(_, instance)| !instance.is_remote())
             } else {
                 drained.covers(address) || address.covers(&drained)
             };
@@ -296,7 +292,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
     async fn decide_drain(
         self: &Arc<Self>,
-        snapshot: &Snapshot,
+        view: &View,
         caller: &Caller,
         target: &DrainTarget,
         request: &StartDrain,
@@ -304,11 +300,11 @@ impl Operations {
     ) -> ApiResult<DrainRecord> {
         // Errors name what the request has named.
         let address = target.unconfined().id();
-        let is_foreign = target.instances(snapshot).is_empty() && !target.unconfined().instances(snapshot).is_empty();
+        let is_foreign = target.instances(view).is_empty() && !target.unconfined().instances(view).is_empty();
         if is_foreign {
             return Err(caller.reject_foreign(&address).into());
         }
-        let existing = DrainRecord::read(snapshot.state(), &target.id())?;
+        let existing = DrainRecord::read(view.state(), &target.id())?;
         let situation = DrainContext {
             author: caller.name(),
             is_limited: !caller.writes_everywhere(),
@@ -321,11 +317,11 @@ impl Operations {
             plain_apply_time: self.config.plain_apply_time,
             now: wall_time(),
         };
-        let forecast = self.drain_forecast(snapshot, vec![target.clone()]).await?;
-        let planned = plan_drain(snapshot, target, &forecast, request, situation);
+        let forecast = self.drain_forecast(view, vec![target.clone()]).await?;
+        let planned = plan_drain(view, target, &forecast, request, situation);
         let record = planned.map_err(|rejection| reject(caller, &address, rejection))?;
         if !request.force {
-            let stranded = self.stranded_by_rules(snapshot, &forecast).await?;
+            let stranded = self.stranded_by_rules(view, &forecast).await?;
             if !stranded.is_empty() {
                 return Err(reject(caller, &address, DrainRejection::last_instance(stranded)));
             }
@@ -333,26 +329,18 @@ impl Operations {
         Ok(record)
     }
 
-    async fn drain_forecast(
-        self: &Arc<Self>,
-        snapshot: &Snapshot,
-        targets: Vec<DrainTarget>,
-    ) -> ApiResult<DrainForecast> {
+    async fn drain_forecast(self: &Arc<Self>, view: &View, targets: Vec<DrainTarget>) -> ApiResult<DrainForecast> {
         let mut links = self.describe_links().await?;
         links.retain(|link| link.state == LinkState::Following);
         let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
-        let snapshot = snapshot.clone();
-        self.blocking(move |_| Ok(DrainForecast::new(&snapshot, targets, &answering)))
+        let view = view.clone();
+        self.blocking(move |_| Ok(DrainForecast::new(&view, targets, &answering)))
             .await
     }
 
     /// The services of which a consumer would have no provider, because rules exclude all others.
-    async fn stranded_by_rules(
-        self: &Arc<Self>,
-        snapshot: &Snapshot,
-        forecast: &DrainForecast,
-    ) -> ApiResult<Vec<String>> {
-        let book = self.rule_index(snapshot).await?;
+    async fn stranded_by_rules(self: &Arc<Self>, view: &View, forecast: &DrainForecast) -> ApiResult<Vec<String>> {
+        let book = self.rule_index(view).await?;
         let with_rules: Vec<_> = forecast
             .services
             .iter()

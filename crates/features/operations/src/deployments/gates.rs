@@ -12,7 +12,7 @@ use orana_access::Caller;
 use orana_api::gates::{DeleteGate, Gate, GateList, GateResult, GateSettings, HeldInstance, ListGates, SetGate};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{TimeSpan, Written, message};
-use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, ServiceKind, Snapshot};
+use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId, ServiceKey, percent};
@@ -71,17 +71,17 @@ impl GateSubject {
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
-    fn resolve(snapshot: &Snapshot, caller: &Caller, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
+    fn resolve(view: &View, caller: &Caller, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
         let has_gate =
-            subject.is_visible(caller) && snapshot.state().record(Area::ReadinessGates, &subject.key()).is_some();
-        let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(snapshot)) else {
+            subject.is_visible(caller) && view.state().record(Area::ReadinessGates, &subject.key()).is_some();
+        let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(view)) else {
             return Ok(subject);
         };
         let namespace = Some(subject.namespace.to_string());
-        let mut found = ServiceRef::new(name, &namespace, &None).find_all(snapshot);
+        let mut found = ServiceRef::new(name, &namespace, &None).find_all(view);
         if found.is_empty() {
-            found = ServiceRef::new(&name.to_lowercase(), &namespace, &None).find_all(snapshot);
+            found = ServiceRef::new(&name.to_lowercase(), &namespace, &None).find_all(view);
         }
         let directories = BTreeSet::from_iter(found.iter().map(|service| service.id.directory()));
         if directories.len() > 1 {
@@ -97,13 +97,13 @@ impl GateSubject {
     }
 
     /// A Dubbo 2 application has no service of its own, but its gate covers its interfaces.
-    fn is_registered(&self, snapshot: &Snapshot) -> bool {
+    fn is_registered(&self, view: &View) -> bool {
         let (Some(directory), Some(name)) = (&self.directory, self.service_name()) else {
             return true;
         };
         let is_own_interface =
             |service: &Arc<Service>| service.kind == ServiceKind::Interface && service.id.namespace == self.namespace;
-        snapshot.in_directory(directory).next().is_some() || snapshot.involving(&name).any(is_own_interface)
+        view.in_directory(directory).next().is_some() || view.involving(&name).any(is_own_interface)
     }
 
     fn of_key(namespace: &str, directory: &str) -> GateSubject {
@@ -204,9 +204,9 @@ fn to_settings(policy: GatePolicy) -> GateSettings {
 }
 
 /// The held instances that the caller may see, by the key of their gate.
-fn held_instances(snapshot: &Snapshot, caller: &Caller) -> BTreeMap<[String; 2], Vec<HeldInstance>> {
+fn held_instances(view: &View, caller: &Caller) -> BTreeMap<[String; 2], Vec<HeldInstance>> {
     let mut by_gate: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for held in opener::held_in(snapshot) {
+    for held in opener::held_in(view) {
         let of_gate = by_gate.entry(held.hold.policy.clone()).or_default();
         if of_gate.len() < MAX_LISTED_HOLDS && may_read_details(held.service, caller) {
             of_gate.push(HeldInstance {
@@ -224,9 +224,9 @@ impl Operations {
     /// Lists the readiness gates, and the instances that they hold.
     #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> ApiResult<GateList> {
-        let snapshot = self.catalog.view(caller).await?;
-        let state = snapshot.state();
-        let mut held = held_instances(&snapshot, caller);
+        let view = self.catalog.view(caller).await?;
+        let state = view.state();
+        let mut held = held_instances(&view, caller);
         let mut gates = Vec::new();
         for namespace in state.record_names(Area::ReadinessGates, &[]) {
             for record in state.records(Area::ReadinessGates, &[namespace]) {
@@ -247,30 +247,30 @@ impl Operations {
         }
         gates.sort_by(|one, other| (&one.namespace, &one.service).cmp(&(&other.namespace, &other.service)));
         Ok(GateList {
-            revision: snapshot.revision,
+            revision: view.revision,
             gates,
         })
     }
 
     /// Sets the readiness gate of a service or a namespace.
     pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> ApiResult<GateResult> {
-        let snapshot = self.catalog.view(caller).await?;
-        let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
+        let view = self.catalog.view(caller).await?;
+        let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         let write = to_policy(request.settings)?.put(&subject.key());
         let written = self.write_records(caller, subject.note(false), vec![write]).await?;
         Ok(GateResult {
             revision: written.revision,
             service: subject.service_name(),
-            is_unknown_service: !subject.is_registered(&snapshot),
+            is_unknown_service: !subject.is_registered(&view),
         })
     }
 
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
     #[expect(clippy::disallowed_methods, reason = "`check_right_to_gate` comes first")]
     pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> ApiResult<Written> {
-        let snapshot = self.catalog.view(caller).await?;
-        let subject = GateSubject::resolve(&snapshot, caller, &request.namespace, request.service.as_deref())?;
+        let view = self.catalog.view(caller).await?;
+        let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         if self
             .member

@@ -10,7 +10,7 @@ use orana_api::services::ChangeInstance;
 use orana_api::{Written, message};
 use orana_catalog::{
     Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
-    ServiceKind, Snapshot,
+    ServiceKind, View,
 };
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -43,15 +43,10 @@ fn check_name(field: &str, name: &str, signs: &str, max_bytes: usize) -> ApiResu
 }
 
 /// The service of a new instance. It need not exist, unless the request has its full id.
-fn service_for(
-    snapshot: &Snapshot,
-    caller: &Caller,
-    request: &AddInstance,
-    address: &Address<'_>,
-) -> ApiResult<ServiceId> {
+fn service_for(view: &View, caller: &Caller, request: &AddInstance, address: &Address<'_>) -> ApiResult<ServiceId> {
     let id = if request.id.contains('@') {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        find_service(snapshot, caller, wanted)?.id.clone()
+        find_service(view, caller, wanted)?.id.clone()
     } else {
         let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
         check_name("service", &request.id, "-_.:", MAX_SERVICE_BYTES)?;
@@ -60,7 +55,7 @@ fn service_for(
         ServiceId::new(&namespace, group, &request.id)
     };
     caller.check_path(&id.directory().namespace, &id.directory().path)?;
-    let existing = snapshot.services().find(|service| {
+    let existing = view.services().find(|service| {
         service.id.namespace == id.namespace
             && service.id.group == id.group
             && service.id.short_name() == id.short_name()

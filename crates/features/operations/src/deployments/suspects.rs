@@ -58,8 +58,8 @@ impl Operations {
     /// Lists the instances whose clients may have ended.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_suspects(self: &Arc<Self>, caller: &Caller, request: ListSuspects) -> ApiResult<SuspectList> {
-        let snapshot = self.catalog.view(caller).await?;
-        let mut services = services_in(&snapshot, request.namespace.as_deref());
+        let view = self.catalog.view(caller).await?;
+        let mut services = services_in(&view, request.namespace.as_deref());
         services.retain(|service| may_read_details(service, caller));
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -88,15 +88,15 @@ impl Operations {
         if self.member.is_provisional() {
             return Err(MemberError::NoQuorum.into());
         }
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let services = match &request.service {
             Some(id) => vec![find_service(
-                &snapshot,
+                &view,
                 caller,
                 ServiceRef::new(id, &request.namespace, &None).for_change(),
             )?],
             None => {
-                let mut services = services_in(&snapshot, request.namespace.as_deref());
+                let mut services = services_in(&view, request.namespace.as_deref());
                 services.retain(|service| service.is_writable(caller));
                 services
             }
@@ -107,7 +107,7 @@ impl Operations {
             namespace: request.namespace.clone(),
         };
         let suspects = self
-            .blocking(move |_| Ok(find_suspects(snapshot.state(), &services)))
+            .blocking(move |_| Ok(find_suspects(view.state(), &services)))
             .await?;
         let mut by_lease: BTreeMap<LeaseId, BTreeSet<ServiceDirectory>> = BTreeMap::new();
         let mut released = 0;

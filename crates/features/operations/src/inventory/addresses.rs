@@ -50,17 +50,17 @@ impl Operations {
     /// Shows all registrations of a host or a process, and its drains.
     pub async fn get_address(self: &Arc<Self>, caller: &Caller, request: GetAddress) -> ApiResult<AddressDetails> {
         let address = parse_address("host", &request.host)?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let words = SearchWords::new(request.q.as_deref());
-        let mut services = services_in(&snapshot, request.namespace.as_deref());
+        let mut services = services_in(&view, request.namespace.as_deref());
         services.retain(|service| {
             registrations_at(service, &address).next().is_some()
                 && may_read_details(service, caller)
                 && words.occur_in(&service.id.to_string())
         });
-        let standings = self.shared_health(&self.rule_index(&snapshot).await?, services).await?;
+        let standings = self.shared_health(&self.rule_index(&view).await?, services).await?;
         let drains = self
-            .drains_at(caller, &snapshot, &address, request.namespace.as_deref())
+            .drains_at(caller, &view, &address, request.namespace.as_deref())
             .await?;
 
         let mut found = Vec::new();

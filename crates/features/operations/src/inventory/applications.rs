@@ -309,9 +309,9 @@ impl Operations {
         name: &str,
         namespace: Option<&str>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
-        let snapshot = self.catalog.view(caller).await?;
-        let book = self.rule_index(&snapshot).await?;
-        let services = self.services_around(&snapshot, name, namespace).await;
+        let view = self.catalog.view(caller).await?;
+        let book = self.rule_index(&view).await?;
+        let services = self.services_around(&view, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
@@ -328,11 +328,11 @@ impl Operations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     #[test]
     fn each_process_counts_once_whichever_services_it_has() {
-        let snapshot = snapshot_of(&[
+        let view = view_of(&[
             "dubbo://10.0.0.1:1/a.B?application=shop&release=3.3.6",
             "dubbo://10.0.0.1:1/a.C?application=shop",
             "dubbo://10.0.0.2:1/a.C?application=shop",
@@ -342,7 +342,7 @@ mod tests {
             "consumer://10.0.1.1/a.B?application=web&category=consumers&pid=1&timestamp=2",
             "consumer://10.0.1.1/a.C?application=web&category=consumers&pid=2",
         ]);
-        let summaries = summarize(snapshot.services());
+        let summaries = summarize(view.services());
         let counts = summaries.iter().map(|(key, summary)| {
             (
                 key.name,

@@ -131,29 +131,29 @@ impl Operations {
 mod tests {
     use std::time::Duration;
 
-    use orana_catalog::Snapshot;
+    use orana_catalog::View;
 
     use super::*;
-    use crate::fixture::{FixtureNode, snapshot_of_nodes};
+    use crate::fixture::{FixtureNode, view_of_nodes};
 
     const SERVICES: usize = 1_000;
 
-    fn registry(rules: &[&str]) -> Snapshot {
+    fn registry(rules: &[&str]) -> View {
         let providers = (0..SERVICES).map(|number| FixtureNode::of_url(&format!("dubbo://h:1/a.S{number}")));
         let rules = rules.iter().map(|key| FixtureNode {
             path: format!("/dubbo/config/dubbo/{key}"),
             data: Some(b"enabled: true".to_vec()),
         });
-        snapshot_of_nodes(providers.chain(rules))
+        view_of_nodes(providers.chain(rules))
     }
 
     #[test]
     fn health_is_shared_until_it_is_old_or_a_write_concerns_it() {
-        let snapshot = registry(&[]);
-        let book = RuleIndex::read(snapshot.state().clone());
+        let view = registry(&[]);
+        let book = RuleIndex::read(view.state().clone());
         let start = Instant::now();
         let cache = HealthCache::default();
-        let services = Vec::from_iter(snapshot.services().cloned());
+        let services = Vec::from_iter(view.services().cloned());
         for service in &services {
             let health = ServiceHealth::new(service.clone(), Vec::new(), Vec::new(), Arc::default());
             cache.insert(&book, &Arc::new(health), start);

@@ -147,13 +147,13 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_instance(self: &Arc<Self>, caller: &Caller, request: GetInstance) -> ApiResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service = find_service(&snapshot, caller, wanted)?;
+        let service = find_service(&view, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        let service_health = self.service_health(&snapshot, service.clone()).await?;
+        let service_health = self.service_health(&view, service.clone()).await?;
         let drains = self
-            .drains_at(caller, &snapshot, &address, Some(&*service.id.namespace))
+            .drains_at(caller, &view, &address, Some(&*service.id.namespace))
             .await?;
 
         let now = wall_time();

@@ -192,11 +192,9 @@ impl Operations {
 
     /// Lists the registered consumers, then the other subscribers, such as gateways and Spring clients.
     pub async fn list_consumers(self: &Arc<Self>, caller: &Caller, request: ListConsumers) -> ApiResult<ConsumerList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service_health = self
-            .current_health(&snapshot, find_service(&snapshot, caller, wanted)?)
-            .await?;
+        let service_health = self.current_health(&view, find_service(&view, caller, wanted)?).await?;
         let service = &service_health.service;
         let words = SearchWords::new(request.q.as_deref());
         let has_words = |row: &Consumer| {
@@ -226,9 +224,9 @@ impl Operations {
         caller: &Caller,
         request: CompareInstances,
     ) -> ApiResult<Comparison> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let service = find_service(
-            &snapshot,
+            &view,
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
@@ -282,16 +280,16 @@ impl Operations {
             .await?;
 
         let rates = CallRates::read(self, GroupBy::Host).await;
-        let snapshot = self.catalog.view(caller).await?;
-        if let Ok(current) = find_service(&snapshot, caller, wanted) {
-            let health = self.service_health(&snapshot, current).await?;
+        let view = self.catalog.view(caller).await?;
+        if let Ok(current) = find_service(&view, caller, wanted) {
+            let health = self.service_health(&view, current).await?;
             if let Ok(changed) = provider_at(&health.service, &address) {
                 let rule = health.disabling_rule(changed);
                 return Ok(describe(&health.service, changed, rule, caller, &rates, wall_time()));
             }
         }
         // The instance has deregistered in the meantime. The change applies when it returns, so this is not an error.
-        let stored = snapshot.state().setting(owner.directory(), &provider.key());
+        let stored = view.state().setting(owner.directory(), &provider.key());
         let changed = Instance {
             setting: stored.and_then(|stored| stored.setting).map(Arc::new),
             ..provider.clone()
@@ -304,9 +302,9 @@ impl Operations {
         caller: &Caller,
         wanted: ServiceRef<'_>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let snapshot = self.catalog.view(caller).await?;
-        let service = find_service(&snapshot, caller, wanted)?;
-        self.service_health(&snapshot, service).await
+        let view = self.catalog.view(caller).await?;
+        let service = find_service(&view, caller, wanted)?;
+        self.service_health(&view, service).await
     }
 }
 

@@ -7,7 +7,7 @@ use orana_access::{AccessDenied, Caller};
 use orana_api::message;
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, Snapshot};
+use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, View};
 use orana_core::{NamespaceId, ServiceKey, nearest_name};
 use orana_transport::{ApiError, ApiResult};
 
@@ -51,8 +51,8 @@ impl<'a> ServiceRef<'a> {
         self.namespace.is_some() || is_in_id || found.namespace.is_public()
     }
 
-    /// The services whose interface or name is a part of the id, in the order of the snapshot. Only they can fit.
-    fn named(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
+    /// The services whose interface or name is a part of the id, in the order of the view. Only they can fit.
+    fn named(&self, view: &View) -> Vec<Arc<Service>> {
         let key = ServiceKey::parse(self.id);
         let mut names = vec![key.interface()];
         // Nacos puts `providers:` before an interface.
@@ -64,15 +64,15 @@ impl<'a> ServiceRef<'a> {
         // Only the names of services are compared with each other, because a long id has many long prefixes.
         let known: BTreeSet<&str> = names
             .into_iter()
-            .filter(|name| snapshot.named(name).next().is_some())
+            .filter(|name| view.named(name).next().is_some())
             .collect();
-        let services = known.into_iter().flat_map(|name| snapshot.named(name));
+        let services = known.into_iter().flat_map(|name| view.named(name));
         services.cloned().collect()
     }
 
-    /// The best fits in the snapshot. Nothing is audited.
-    pub(crate) fn find_all(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
-        self.candidates(&self.named(snapshot)).into_iter().cloned().collect()
+    /// The best fits in the view. Nothing is audited.
+    pub(crate) fn find_all(&self, view: &View) -> Vec<Arc<Service>> {
+        self.candidates(&self.named(view)).into_iter().cloned().collect()
     }
 
     /// Whether the caller could read such a service. This follows from the request alone, so that the error does not
@@ -123,9 +123,9 @@ impl<'a> ServiceRef<'a> {
 }
 
 /// The services in one namespace, or in all.
-pub(crate) fn services_in(snapshot: &Snapshot, namespace: Option<&str>) -> Vec<Arc<Service>> {
+pub(crate) fn services_in(view: &View, namespace: Option<&str>) -> Vec<Arc<Service>> {
     let is_wanted = |service: &&Arc<Service>| namespace.is_none_or(|name| *service.id.namespace == *name);
-    snapshot.services().filter(is_wanted).cloned().collect()
+    view.services().filter(is_wanted).cloned().collect()
 }
 
 /// Whether neither a ZooKeeper ACL nor the scopes of a mapped application hide the instances from the caller.
@@ -172,9 +172,9 @@ pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option
 }
 
 /// The one service that a request names, if the caller may see its details.
-pub(crate) fn find_service(snapshot: &Snapshot, caller: &Caller, wanted: ServiceRef<'_>) -> ApiResult<Arc<Service>> {
+pub(crate) fn find_service(view: &View, caller: &Caller, wanted: ServiceRef<'_>) -> ApiResult<Arc<Service>> {
     let id = wanted.id;
-    let service = match &wanted.find_all(snapshot)[..] {
+    let service = match &wanted.find_all(view)[..] {
         [service] => service.clone(),
         [one, other, ..] => {
             return Err(ApiError::not_found(message!(
@@ -186,7 +186,7 @@ pub(crate) fn find_service(snapshot: &Snapshot, caller: &Caller, wanted: Service
             )));
         }
         [] => {
-            let in_scope = services_in(snapshot, wanted.namespace);
+            let in_scope = services_in(view, wanted.namespace);
             let cause = match nearest_service(&in_scope, id) {
                 Some(nearest) => message!(
                     MisspeltService,
@@ -229,11 +229,11 @@ pub(crate) fn find_service(snapshot: &Snapshot, caller: &Caller, wanted: Service
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     #[test]
     fn a_service_has_several_names() {
-        let snapshot = snapshot_of(&[
+        let view = view_of(&[
             "dubbo://h:1/a.B?version=1&group=g",
             "dubbo://h:1/a.B?version=2",
             "dubbo://h:1/a.Cart?version=1",
@@ -254,19 +254,15 @@ mod tests {
                 namespace,
                 group: None,
             };
-            let named = wanted.named(&snapshot);
+            let named = wanted.named(&view);
             let found = wanted.candidates(&named);
-            assert_eq!(
-                found.len(),
-                wanted.candidates(&services_in(&snapshot, None)).len(),
-                "{id}"
-            );
+            assert_eq!(found.len(), wanted.candidates(&services_in(&view, None)).len(), "{id}");
             let mut ids: Vec<String> = found.iter().map(|service| service.id.to_string()).collect();
             ids.sort_by_key(String::len);
             assert_eq!(ids.join(" "), expected, "{id}");
         }
         assert_eq!(
-            nearest_service(&services_in(&snapshot, None), "carts").as_deref(),
+            nearest_service(&services_in(&view, None), "carts").as_deref(),
             Some("a.Cart:1:")
         );
     }

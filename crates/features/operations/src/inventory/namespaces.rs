@@ -15,7 +15,7 @@ use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{self as api, ListNamespaces, NamespaceList};
-use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, Snapshot};
+use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, View};
 use orana_core::NamespaceId;
 use orana_state::{Area, State, drain};
 use orana_transport::{ApiError, ApiResult, parse_namespace, shorten};
@@ -79,19 +79,19 @@ fn count_drains(state: &State, id: &str) -> usize {
 /// The namespaces that the caller sees. A caller with scopes sees those that it is granted by name, and those in which
 /// it sees something. Blocks.
 #[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
-fn describe_all(snapshot: &Snapshot, caller: &Caller, is_brief: bool) -> ApiResult<Vec<api::Namespace>> {
-    let counts = snapshot.service_counts();
+fn describe_all(view: &View, caller: &Caller, is_brief: bool) -> ApiResult<Vec<api::Namespace>> {
+    let counts = view.service_counts();
     // Every page lists the namespaces, so the services are only read if their number is not enough.
     let mut by_namespace: HashMap<&NamespaceId, Vec<&Arc<Service>>> = HashMap::new();
-    for service in snapshot.services().take_while(|_| !is_brief) {
+    for service in view.services().take_while(|_| !is_brief) {
         by_namespace.entry(&service.id.namespace).or_default().push(service);
     }
     let mut described = Vec::new();
-    for namespace in Namespace::all(snapshot)? {
+    for namespace in Namespace::all(view)? {
         let service_count = counts.get(&namespace.id).copied().unwrap_or(0);
         let count_configs = || {
-            let configs = ConfigId::all_in_use(snapshot.state(), Some(&namespace.id));
-            configs.iter().filter(|id| snapshot.shows_config(id)).count()
+            let configs = ConfigId::all_in_use(view.state(), Some(&namespace.id));
+            configs.iter().filter(|id| view.shows_config(id)).count()
         };
         let is_granted = caller
             .reading_bindings()
@@ -126,12 +126,12 @@ fn meant_by<'n>(id: &'n str, visible: &'n [api::Namespace]) -> impl Iterator<Ite
 
 /// A problem for each namespace whose name is the ID of a stray one, if the caller sees both. Blocks.
 #[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
-pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> ApiResult<Vec<OpenProblem>> {
-    let visible = describe_all(snapshot, caller, true)?;
+pub(super) fn stray_namespace_problems(view: &View, caller: &Caller) -> ApiResult<Vec<OpenProblem>> {
+    let visible = describe_all(view, caller, true)?;
     let mut problems = Vec::new();
     for used in visible
         .iter()
-        .filter(|one| !Namespace::is_permanent(snapshot.state(), &one.id))
+        .filter(|one| !Namespace::is_permanent(view.state(), &one.id))
     {
         problems.extend(meant_by(&used.id, &visible).map(|meant| OpenProblem {
             namespaces: vec![meant.id.clone()],
@@ -145,11 +145,11 @@ pub(super) fn stray_namespace_problems(snapshot: &Snapshot, caller: &Caller) -> 
 /// Rejects a stray namespace as the place for a new config. The request would have failed before a client made the
 /// namespace exist, and the applications that the operator has in mind do not read there.
 #[expect(clippy::disallowed_methods, reason = "`describe_all` filters by caller")]
-pub(crate) fn check_not_stray(snapshot: &Snapshot, caller: &Caller, id: &str) -> ApiResult<()> {
-    if Namespace::is_permanent(snapshot.state(), id) {
+pub(crate) fn check_not_stray(view: &View, caller: &Caller, id: &str) -> ApiResult<()> {
+    if Namespace::is_permanent(view.state(), id) {
         return Ok(());
     }
-    let visible = describe_all(snapshot, caller, true)?;
+    let visible = describe_all(view, caller, true)?;
     // An import of a SQL dump also writes to namespaces that do not exist yet.
     let exists = visible.iter().any(|namespace| namespace.id == id);
     match meant_by(id, &visible).next().filter(|_| exists) {
@@ -183,11 +183,11 @@ impl Operations {
         if doubtful.is_empty() {
             return Ok(());
         }
-        let snapshot = self.catalog.view(caller).await?;
-        let all = Namespace::all(&snapshot)?;
+        let view = self.catalog.view(caller).await?;
+        let all = Namespace::all(&view)?;
         for (id, service) in doubtful {
             // A ZooKeeper client can put `@` into a name.
-            let is_plain_name = |name: &String| snapshot.services().any(|known| *known.id.name == **name);
+            let is_plain_name = |name: &String| view.services().any(|known| *known.id.name == **name);
             if all.iter().all(|known| known.id != id) && !service.is_some_and(is_plain_name) {
                 return Err(unknown_namespace(id));
             }
@@ -201,12 +201,12 @@ impl Operations {
         caller: &Caller,
         request: ListNamespaces,
     ) -> ApiResult<NamespaceList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             Ok(NamespaceList {
-                revision: snapshot.revision,
-                namespaces: describe_all(&snapshot, &caller, request.brief)?,
+                revision: view.revision,
+                namespaces: describe_all(&view, &caller, request.brief)?,
             })
         })
         .await

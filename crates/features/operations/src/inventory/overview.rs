@@ -23,7 +23,7 @@ impl Operations {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
-            let state = report.snapshot.state();
+            let state = report.view.state();
             let is_readable = |namespace: &&str| !caller.is_guest() && caller.sees_all_below(namespace, "/");
             let trend = request.namespace.as_deref().filter(is_readable).map(|namespace| {
                 let current = RegistrySample::new(&report, wall_time());
@@ -44,7 +44,7 @@ impl Operations {
             let applications = summarize(&services);
             let ports = operations.config.ports.iter();
             Ok(Overview {
-                revision: report.snapshot.revision,
+                revision: report.view.revision,
                 trend: trend.unwrap_or_default(),
                 services: services.len(),
                 failing_services: report.services.iter().filter(|health| health.is_failing()).count(),

@@ -8,7 +8,7 @@ use orana_api::configs::RuleState;
 use orana_api::events::EventEntry;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
-use orana_catalog::Snapshot;
+use orana_catalog::View;
 use orana_core::Timestamp;
 use orana_member::wall_time;
 use orana_state::{AccountId, InstanceEvent, State};
@@ -64,7 +64,7 @@ pub(crate) struct ProblemReport {
     pub(crate) accounts: ProblemAccounts,
     /// The number of problems beyond [`MAX_PROBLEMS_OF_A_KIND`].
     pub(super) omitted: usize,
-    pub(super) snapshot: Snapshot,
+    pub(super) view: View,
     pub(super) services: Vec<Arc<ServiceHealth>>,
     /// `None` for a guest.
     pub(super) survey: Option<Arc<ClientSurvey>>,
@@ -172,8 +172,8 @@ impl Operations {
         caller: &Caller,
         namespace: Option<String>,
     ) -> ApiResult<ProblemReport> {
-        let snapshot = self.catalog.view(caller).await?;
-        let book = self.rule_index(&snapshot).await?;
+        let view = self.catalog.view(caller).await?;
+        let book = self.rule_index(&view).await?;
         let now = wall_time();
         let departures = EventQuery {
             namespace: namespace.clone(),
@@ -193,7 +193,7 @@ impl Operations {
             ..recent_losses(now)
         };
         let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
-            self.shared_health(&book, services_in(&snapshot, namespace.as_deref())),
+            self.shared_health(&book, services_in(&view, namespace.as_deref())),
             self.search_events(caller, departures),
             self.search_events(caller, losses),
             Box::pin(self.search_events(caller, expiries)),
@@ -215,20 +215,20 @@ impl Operations {
         };
         let caller = caller.clone();
         self.blocking(move |_| {
-            let state = snapshot.state();
+            let state = view.state();
             let namespace = namespace.as_deref();
             let stored = DrainRecord::visible_to(state, &caller);
             let drains = stored.drains.iter().filter(|drain| drain.concerns(namespace));
-            let mut rules = find_rules(&book, &snapshot, namespace, |_| true);
+            let mut rules = find_rules(&book, &view, namespace, |_| true);
             rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
             let omitted_rules = truncate_each(
                 &mut rules,
                 MAX_PROBLEMS_OF_A_KIND,
                 |rule| rule.id.namespace.clone(),
-                |rule| rule.author(&snapshot, &caller).as_deref().map(AccountId::new),
+                |rule| rule.author(&view, &caller).as_deref().map(AccountId::new),
             );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
-            of_clients.extend(stray_namespace_problems(&snapshot, &caller)?);
+            of_clients.extend(stray_namespace_problems(&view, &caller)?);
             let is_in_namespace = |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == [name]);
             of_clients.retain(is_in_namespace);
             let mut awaited = Vec::from_iter(survey.iter().flat_map(|survey| survey.of_removed_services()));
@@ -247,14 +247,14 @@ impl Operations {
                 error_jumps,
                 member_events,
                 canary_releases: open_canary_releases(state, &caller, namespace),
-                rollouts: stopped_rollouts(&snapshot, namespace, now),
+                rollouts: stopped_rollouts(&view, namespace, now),
                 services: &services,
                 departures: departures.iter().map(events::describe).collect(),
                 expiries: expiries.iter().map(events::describe).collect(),
                 removals,
                 crashes: losses.iter().map(events::describe).collect(),
                 rejections: rejections.search(state, &caller, is_of_application),
-                rules: rules.iter().map(|rule| rule.summarize(&snapshot, &caller)).collect(),
+                rules: rules.iter().map(|rule| rule.summarize(&view, &caller)).collect(),
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
                 accounts: ProblemAccounts::default(),
@@ -276,7 +276,7 @@ impl Operations {
                 muted,
                 accounts: sources.accounts,
                 omitted: omitted + omitted_rules,
-                snapshot: snapshot.clone(),
+                view: view.clone(),
                 services,
                 survey,
             })

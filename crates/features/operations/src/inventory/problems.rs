@@ -538,7 +538,7 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 mod tests {
 
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
     use crate::traffic::rules::dry_run::RuleEvaluation;
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
@@ -684,7 +684,7 @@ mod tests {
 
     #[test]
     fn problems_come_in_the_order_of_their_urgency() {
-        let snapshot = snapshot_of(&[
+        let view = view_of(&[
             "dubbo://h:1/a.Fine",
             "dubbo://h:1/a.Off?enabled=false",
             "dubbo://h:1/a.Routed",
@@ -711,7 +711,7 @@ mod tests {
                 OpenProblem::new(OpenProblemKind::NoAdministrator, "m:7711"),
                 OpenProblem::new(OpenProblemKind::Unreachable, "m:7711"),
             ],
-            services: &Vec::from_iter(snapshot.services().map(service_health)),
+            services: &Vec::from_iter(view.services().map(service_health)),
             expiries: vec![
                 expiry("h:1", Side::Provider, EventKind::SelfPreservation),
                 expiry("h:2", Side::Provider, EventKind::Expired),

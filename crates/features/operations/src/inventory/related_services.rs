@@ -1,28 +1,28 @@
-//! Finds the services of an application without looking at all services. The snapshot knows what the application has
+//! Finds the services of an application without looking at all services. The view knows what the application has
 //! registered, and the members know what its clients subscribe to.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use orana_catalog::{ClientScope, Service, Snapshot, SubscriptionTarget};
+use orana_catalog::{ClientScope, Service, SubscriptionTarget, View};
 use orana_core::registry::tree;
 
 use crate::Operations;
 
 /// The services behind a subscription.
-fn subscribed_services(snapshot: &Snapshot, subject: &SubscriptionTarget) -> Vec<Arc<Service>> {
+fn subscribed_services(view: &View, subject: &SubscriptionTarget) -> Vec<Arc<Service>> {
     let is_public_application = |service: &&Arc<Service>| {
         let directory = service.id.directory();
         directory.namespace.is_public() && tree::is_application_directory(&directory.path)
     };
     match subject {
-        SubscriptionTarget::List { directory, .. } => snapshot.in_directory(directory).cloned().collect(),
-        SubscriptionTarget::AllApplications => snapshot.services().filter(is_public_application).cloned().collect(),
+        SubscriptionTarget::List { directory, .. } => view.in_directory(directory).cloned().collect(),
+        SubscriptionTarget::AllApplications => view.services().filter(is_public_application).cloned().collect(),
         SubscriptionTarget::Config(_) | SubscriptionTarget::Node(_) => Vec::new(),
     }
 }
 
-/// Those in the namespace, each once, in the order of the snapshot.
+/// Those in the namespace, each once, in the order of the view.
 fn distinct(mut services: Vec<Arc<Service>>, namespace: Option<&str>) -> Vec<Arc<Service>> {
     services.sort_unstable_by(|one, other| one.id.sort_key().cmp(&other.id.sort_key()));
     services.dedup_by_key(|service| service.serial);
@@ -34,15 +34,13 @@ impl Operations {
     /// The services that one of these applications may call. Their health tells which ones it does call.
     pub(super) async fn possible_callees(
         &self,
-        snapshot: &Snapshot,
+        view: &View,
         applications: &BTreeSet<Arc<str>>,
         namespace: Option<&str>,
     ) -> Vec<Arc<Service>> {
         let mut services = Vec::new();
         for name in applications {
-            let called = snapshot
-                .involving(name)
-                .filter(|service| service.called_by.contains(name));
+            let called = view.involving(name).filter(|service| service.called_by.contains(name));
             services.extend(called.cloned());
         }
         let members = self
@@ -51,7 +49,7 @@ impl Operations {
             .await;
         for report in members.into_iter().filter_map(|member| member.report) {
             for subject in &report.subjects {
-                services.extend(subscribed_services(snapshot, subject));
+                services.extend(subscribed_services(view, subject));
             }
         }
         distinct(services, namespace)
@@ -60,13 +58,13 @@ impl Operations {
     /// The services that an application provides, and its [`Operations::possible_callees`].
     pub(super) async fn services_around(
         &self,
-        snapshot: &Snapshot,
+        view: &View,
         application: &str,
         namespace: Option<&str>,
     ) -> Vec<Arc<Service>> {
         let names = BTreeSet::from([Arc::from(application)]);
-        let mut services = self.possible_callees(snapshot, &names, namespace).await;
-        services.extend(snapshot.involving(application).cloned());
+        let mut services = self.possible_callees(view, &names, namespace).await;
+        services.extend(view.involving(application).cloned());
         distinct(services, namespace)
     }
 }

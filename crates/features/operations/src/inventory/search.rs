@@ -154,9 +154,9 @@ impl Operations {
         if text.is_empty() {
             return Err(ApiError::missing("q"));
         }
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let namespace = request.namespace.as_deref();
-        let services = services_in(&snapshot, namespace);
+        let services = services_in(&view, namespace);
         let words = SearchWords::new(Some(&text));
         let mut readable = services.clone();
         readable.retain(|service| may_read_details(service, caller));
@@ -167,9 +167,9 @@ impl Operations {
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
-        let book = self.rule_index(&snapshot).await?;
+        let book = self.rule_index(&view).await?;
         let mut first = self.shared_health(&book, first).await?;
-        self.mark_crashed(caller, snapshot.state(), &mut first).await;
+        self.mark_crashed(caller, view.state(), &mut first).await;
         for service_health in first {
             let id = &service_health.service.id;
             hits.push(SearchHit {
@@ -181,7 +181,7 @@ impl Operations {
             });
         }
 
-        let rules = find_rules(&book, &snapshot, namespace, |id| words.occur_in(&id.display_data_id()));
+        let rules = find_rules(&book, &view, namespace, |id| words.occur_in(&id.display_data_id()));
         let stored = rules.iter().filter(|rule| rule.state != RuleState::Misplaced);
         hits.extend(stored.take(MAX_HITS).map(|rule| rule_hit(&rule.id)));
         hits.extend(self.config_hits(caller, &request).await?);
@@ -190,8 +190,8 @@ impl Operations {
             hits.extend(self.former_service_hits(caller, &text, namespace).await);
         }
 
-        let revision = snapshot.revision;
-        let details = self.blocking(move |_| Ok(detail_hits(snapshot.state(), &readable, &text)));
+        let revision = view.revision;
+        let details = self.blocking(move |_| Ok(detail_hits(view.state(), &readable, &text)));
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,
@@ -262,19 +262,19 @@ impl Operations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     #[test]
     fn prefixes_methods_and_metadata_are_found_but_no_secrets() {
-        let snapshot = snapshot_of(&[
+        let view = view_of(&[
             "dubbo://10.0.2.1:1/a.Stock?methods=reserve,query&revision=2.4.0&token=abc",
             "dubbo://10.0.3.1:1/a.Stock?methods=reserve,query&revision=2.3.1",
         ]);
-        let services: Vec<Arc<Service>> = snapshot.services().cloned().collect();
+        let services: Vec<Arc<Service>> = view.services().cloned().collect();
         let ids = |hits: Vec<SearchHit>| hits.into_iter().map(|hit| hit.id).collect::<Vec<_>>();
         assert_eq!(ids(host_hits(&services, "10.0.2")), ["10.0.2.1"]);
         let words = SearchWords::new(Some("RESER"));
-        assert_eq!(ids(method_hits(snapshot.state(), &services[0], &words)), ["reserve"]);
+        assert_eq!(ids(method_hits(view.state(), &services[0], &words)), ["reserve"]);
         assert_eq!(ids(metadata_hits(&services[0], "revision", "2.4")), ["10.0.2.1:1"]);
         assert!(metadata_hits(&services[0], "token", "a").is_empty());
     }

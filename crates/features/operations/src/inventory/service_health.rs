@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
-use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Snapshot, Subscriber};
+use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Subscriber, View};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
@@ -328,20 +328,20 @@ impl Operations {
     /// [`Operations::shared_health`] of one service.
     pub(super) async fn service_health(
         self: &Arc<Self>,
-        snapshot: &Snapshot,
+        view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.rule_index(snapshot).await?;
+        let book = self.rule_index(view).await?;
         only_health(self.shared_health(&book, vec![service]).await?)
     }
 
     /// For each service, whether its consumers get a provider, and the sentences that say so.
     pub(crate) async fn describe_availability(
         self: &Arc<Self>,
-        snapshot: &Snapshot,
+        view: &View,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<(bool, Vec<Message>)>> {
-        let book = self.rule_index(snapshot).await?;
+        let book = self.rule_index(view).await?;
         let describe = |health: &Arc<ServiceHealth>| {
             let (id, total) = (&health.service.id, health.service.provider_count());
             let reason = match health.blocked_by() {
@@ -377,10 +377,10 @@ impl Operations {
     /// The health of one service with its present subscribers, for a page that shows which list each of them has.
     pub(super) async fn current_health(
         self: &Arc<Self>,
-        snapshot: &Snapshot,
+        view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.rule_index(snapshot).await?;
+        let book = self.rule_index(view).await?;
         only_health(self.compute_health(&book, vec![service]).await?)
     }
 }
@@ -434,7 +434,7 @@ mod tests {
             ("dubbo://h:1/a.B?weight=0", ServiceState::Degraded),
             ("dubbo://h:1/a.B?weight=0&enabled=false", ServiceState::NoProvider),
         ] {
-            let service = crate::fixture::snapshot_of(&[url]).services().next().unwrap().clone();
+            let service = crate::fixture::view_of(&[url]).services().next().unwrap().clone();
             let health = ServiceHealth::new(service, Vec::new(), Vec::new(), Arc::default());
             assert_eq!(health.state, expected, "{url}");
         }

@@ -10,7 +10,7 @@ use orana_api::services::{
     ServiceList, ServiceState,
 };
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
-use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, Snapshot};
+use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, View};
 use orana_core::{ServiceKey, Timestamp};
 use orana_state::InstanceEvent;
 use orana_transport::{ApiError, ApiResult, shorten};
@@ -149,15 +149,10 @@ fn passes(
     }
 }
 
-fn retain_wanted(
-    standings: &mut Vec<Arc<ServiceHealth>>,
-    snapshot: &Snapshot,
-    request: &ListServices,
-    rates: &CallRates,
-) {
+fn retain_wanted(standings: &mut Vec<Arc<ServiceHealth>>, view: &View, request: &ListServices, rates: &CallRates) {
     standings.retain(|service_health| {
         let neighbors = || {
-            let in_directory = snapshot.in_directory(service_health.service.id.directory());
+            let in_directory = view.in_directory(service_health.service.id.directory());
             in_directory.count()
         };
         request.app.as_ref().is_none_or(|name| service_health.involves(name))
@@ -177,7 +172,7 @@ impl Operations {
     /// Lists services with their numbers.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_services(self: &Arc<Self>, caller: &Caller, request: ListServices) -> ApiResult<ServiceList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let pages = self.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
         // The totals and the hints of a search need all services. The plain list of one application does not.
         let only_application = request
@@ -186,8 +181,8 @@ impl Operations {
             .filter(|_| request.sort.is_none() && request.q.is_none());
         let has_totals = only_application.is_none();
         let visible = match only_application {
-            Some(name) => self.services_around(&snapshot, name, None).await,
-            None => services_in(&snapshot, None),
+            Some(name) => self.services_around(&view, name, None).await,
+            None => services_in(&view, None),
         };
         let words = SearchWords::new(request.q.as_deref());
         let mut found = visible.clone();
@@ -204,7 +199,7 @@ impl Operations {
                     .is_none_or(|name| dubbo_group == Some(name))
         });
 
-        let book = self.rule_index(&snapshot).await?;
+        let book = self.rule_index(&view).await?;
         let rates = CallRates::read(self, GroupBy::Service).await;
         let has_filter =
             request.state.is_some() || request.app.is_some() || request.kind.is_some() || request.through.is_some();
@@ -212,7 +207,7 @@ impl Operations {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
             let mut standings = self.shared_health(&book, selected.rows).await?;
-            self.mark_crashed(caller, snapshot.state(), &mut standings).await;
+            self.mark_crashed(caller, view.state(), &mut standings).await;
             let services = standings
                 .iter()
                 .map(|service_health| describe(service_health, caller, &rates));
@@ -225,12 +220,12 @@ impl Operations {
             });
         }
         let mut standings = self.shared_health(&book, found).await?;
-        self.mark_crashed(caller, snapshot.state(), &mut standings).await;
+        self.mark_crashed(caller, view.state(), &mut standings).await;
         let caller = caller.clone();
         self.blocking(move |_| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
             let totals = has_totals.then(|| totals(&standings, &rates));
-            retain_wanted(&mut standings, &snapshot, &request, &rates);
+            retain_wanted(&mut standings, &view, &request, &rates);
             let pages = if is_worst_first {
                 standings.sort_by_cached_key(|service_health| {
                     (Urgency::of(service_health, &rates), shown_name(&service_health.service))
@@ -259,17 +254,17 @@ impl Operations {
     /// Shows one service, with the reason if it has no provider.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_service(self: &Arc<Self>, caller: &Caller, request: GetService) -> ApiResult<ServiceDetails> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let service = find_service(
-            &snapshot,
+            &view,
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let mut service_health = self.service_health(&snapshot, service.clone()).await?;
-        self.mark_crashed(caller, snapshot.state(), std::slice::from_mut(&mut service_health))
+        let mut service_health = self.service_health(&view, service.clone()).await?;
+        self.mark_crashed(caller, view.state(), std::slice::from_mut(&mut service_health))
             .await;
         let rates = CallRates::read(self, GroupBy::Service).await;
-        let mut elsewhere = Vec::from_iter(snapshot.named(service.id.interface()));
+        let mut elsewhere = Vec::from_iter(view.named(service.id.interface()));
         elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0);
         let elsewhere = elsewhere.iter().map(|other| OtherService {
             id: other.id.to_string(),
@@ -278,25 +273,25 @@ impl Operations {
         });
         Ok(ServiceDetails {
             service: describe(&service_health, caller, &rates),
-            revision: snapshot.revision,
-            methods: test_calls::methods(snapshot.state(), &service)?,
+            revision: view.revision,
+            methods: test_calls::methods(view.state(), &service)?,
             mapped_applications: service.mapped_applications.clone(),
             mapped_providers: service.mapped_providers.len(),
             listed_as_healthy: self.catalog.listed_as_healthy(&service).len(),
             provided_elsewhere: elsewhere.collect(),
-            last_departure: self.last_departure(caller, &snapshot, &service).await,
+            last_departure: self.last_departure(caller, &view, &service).await,
         })
     }
 
     /// Removes a service that has no instances and no consumers.
     pub async fn remove_service(self: &Arc<Self>, caller: &Caller, request: RemoveService) -> ApiResult<Written> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let service = find_service(
-            &snapshot,
+            &view,
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group).for_change(),
         )?;
-        drop(snapshot);
+        drop(view);
         let reason = shorten(&request.reason.unwrap_or_default());
         match self.catalog.remove_service(caller, &service.id, &reason).await {
             Ok(revision) => Ok(Written { revision }),
@@ -306,7 +301,7 @@ impl Operations {
     }
 
     /// How the last provider went, if none is serving.
-    async fn last_departure(&self, caller: &Caller, snapshot: &Snapshot, service: &Service) -> Option<EventEntry> {
+    async fn last_departure(&self, caller: &Caller, view: &View, service: &Service) -> Option<EventEntry> {
         if service.serving > 0 {
             return None;
         }
@@ -327,7 +322,7 @@ impl Operations {
         };
         let departures = self.search_events(caller, query).await;
         let ids = provider_ids(service, |id| {
-            let mut applications = snapshot.in_directory(id.directory());
+            let mut applications = view.in_directory(id.directory());
             applications.any(|application| application.provider_count() > 0)
         });
         departures

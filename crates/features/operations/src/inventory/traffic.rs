@@ -192,20 +192,20 @@ fn retain_callees(standings: &mut Vec<Arc<ServiceHealth>>, applications: &BTreeS
 impl Operations {
     /// Shows the callers and callees of a service, and the share of each instance.
     pub async fn get_traffic(self: &Arc<Self>, caller: &Caller, request: GetTraffic) -> ApiResult<ServiceTraffic> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service = find_service(&snapshot, caller, wanted)?;
+        let service = find_service(&view, caller, wanted)?;
         let namespace = service.id.namespace.clone();
-        let book = self.rule_index(&snapshot).await?;
-        let service_health = self.service_health(&snapshot, service.clone()).await?;
+        let book = self.rule_index(&view).await?;
+        let service_health = self.service_health(&view, service.clone()).await?;
         let mut callees = self
-            .possible_callees(&snapshot, &service.provided_by, Some(&namespace))
+            .possible_callees(&view, &service.provided_by, Some(&namespace))
             .await;
         callees.retain(|other| other.id != service.id);
         let mut standings = self.shared_health(&book, callees).await?;
 
         let mut traffic = ServiceTraffic {
-            revision: snapshot.revision,
+            revision: view.revision,
             ..ServiceTraffic::default()
         };
         let mut of_rules = None;

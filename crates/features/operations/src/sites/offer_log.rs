@@ -256,11 +256,11 @@ impl OfferLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     fn listings(hosts: &[&str]) -> Vec<Arc<Listing>> {
         let urls: Vec<String> = hosts.iter().map(|host| format!("dubbo://{host}:1/a.B")).collect();
-        let state = snapshot_of(&urls.iter().map(String::as_str).collect::<Vec<_>>())
+        let state = view_of(&urls.iter().map(String::as_str).collect::<Vec<_>>())
             .state()
             .clone();
         let directory = ServiceDirectory::public("/dubbo/a.B/providers");

@@ -10,7 +10,7 @@ use orana_api::site_policies::{
     SitePolicyList, SiteSelection,
 };
 use orana_api::sites::{LinkState, SiteLink};
-use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Snapshot, check_copy_directory};
+use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, View, check_copy_directory};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
@@ -35,21 +35,21 @@ fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
 }
 
 /// The applications that Dubbo 3 maps an interface to. The mapping outlives them, so it can name more.
-fn mapped_applications(snapshot: &Snapshot, interface: &Service) -> Vec<Arc<Service>> {
+fn mapped_applications(view: &View, interface: &Service) -> Vec<Arc<Service>> {
     let is_mapped =
         |id: &ServiceId| id.key().is_none() && id.namespace == interface.id.namespace && *id.group == *DEFAULT_GROUP;
     let names = std::collections::BTreeSet::from_iter(&interface.mapped_applications);
-    let named = names.into_iter().flat_map(|name| snapshot.named(name));
+    let named = names.into_iter().flat_map(|name| view.named(name));
     let mapped = named.filter(|service| is_mapped(&service.id));
     mapped.cloned().collect()
 }
 
 /// The applications that take the policy of an interface. `local` also holds for those that do not exist now, because
 /// another site could bring them back.
-fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
+fn applications_for_policy(view: &View, interface: &Service, policy: SitePolicy) -> Vec<ServiceId> {
     // A hidden application counts as present, so that the request fails instead of having half of its effect.
     if policy == SitePolicy::Both && interface.hidden_applications.is_empty() {
-        let present = mapped_applications(snapshot, interface);
+        let present = mapped_applications(view, interface);
         return present.iter().map(|application| application.id.clone()).collect();
     }
     let names = interface.mapped_applications.iter();
@@ -60,15 +60,15 @@ fn applications_for_policy(snapshot: &Snapshot, interface: &Service, policy: Sit
 
 /// Says that the calls of an interface leave this site through an application, if they can.
 #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-fn find_detour(snapshot: &Snapshot, interface: &Service, links: &[SiteLink]) -> Option<Message> {
-    let applications = mapped_applications(snapshot, interface);
-    let describe = |application: &Arc<Service>| describe_selection(snapshot.state(), application, links);
+fn find_detour(view: &View, interface: &Service, links: &[SiteLink]) -> Option<Message> {
+    let applications = mapped_applications(view, interface);
+    let describe = |application: &Arc<Service>| describe_selection(view.state(), application, links);
     let selections: Vec<SiteSelection> = applications.iter().map(describe).collect();
     explain_detour(&interface.id.to_string(), &selections)
 }
 
 /// The interfaces of an application that the caller sees, and that are mapped to others, too.
-fn shared_interfaces<'s>(snapshot: &'s Snapshot, application: &ServiceId) -> Vec<&'s Service> {
+fn shared_interfaces<'s>(view: &'s View, application: &ServiceId) -> Vec<&'s Service> {
     let is_shared = |interface: &&Service| {
         let names = &interface.mapped_applications;
         names.len() > 1
@@ -76,7 +76,7 @@ fn shared_interfaces<'s>(snapshot: &'s Snapshot, application: &ServiceId) -> Vec
             && *application.group == *DEFAULT_GROUP
             && names.iter().any(|name| **name == *application.name)
     };
-    snapshot.services().map(Arc::as_ref).filter(is_shared).collect()
+    view.services().map(Arc::as_ref).filter(is_shared).collect()
 }
 
 fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
@@ -128,19 +128,19 @@ impl Operations {
         caller: &Caller,
         request: GetServiceSites,
     ) -> ApiResult<ServiceSites> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service = find_service(&snapshot, caller, wanted)?;
-        self.service_sites(caller, &snapshot, &service).await
+        let service = find_service(&view, caller, wanted)?;
+        self.service_sites(caller, &view, &service).await
     }
 
     /// Sets the policy of a service, and of the applications that Dubbo 3 maps it to.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn set_site_policy(self: &Arc<Self>, caller: &Caller, request: SetSitePolicy) -> ApiResult<ServiceSites> {
         self.catalog.catch_up().await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&snapshot, caller, wanted)?;
+        let service = find_service(&view, caller, wanted)?;
         let policy = match request.policy {
             api::SitePolicy::Fallback => SitePolicy::Fallback,
             api::SitePolicy::Both => SitePolicy::Both,
@@ -148,12 +148,12 @@ impl Operations {
         };
         let action = format!("site policy {}", request.policy);
         let mut changed = vec![service.id.clone()];
-        changed.extend(applications_for_policy(&snapshot, &service, policy));
+        changed.extend(applications_for_policy(&view, &service, policy));
         // Success must not reveal the policy of a hidden application.
         let is_hidden =
             |id: &ServiceId| *id != service.id && !caller.sees(&id.directory().namespace, &id.directory().path);
-        changed.retain(|id| is_hidden(id) || policy_of(snapshot.state(), id) != request.policy);
-        drop(snapshot);
+        changed.retain(|id| is_hidden(id) || policy_of(view.state(), id) != request.policy);
+        drop(view);
         let mut writes = Vec::new();
         for id in &changed {
             // A policy puts instances into a list or takes them out, as a setting does.
@@ -168,10 +168,10 @@ impl Operations {
             let note = AuditNote::new(event, request.reason.as_deref());
             self.commit(caller, note, record_change(writes)).await??;
         }
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         // A service that only its policy has kept is gone now.
-        let present = snapshot.services().find(|other| other.id == service.id);
-        self.service_sites(caller, &snapshot, present.unwrap_or(&service)).await
+        let present = view.services().find(|other| other.id == service.id);
+        self.service_sites(caller, &view, present.unwrap_or(&service)).await
     }
 
     /// Lists the services whose policy is not `fallback`.
@@ -181,17 +181,17 @@ impl Operations {
         caller: &Caller,
         request: ListSitePolicies,
     ) -> ApiResult<SitePolicyList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let mut policies = Vec::new();
-        for service in services_in(&snapshot, request.namespace.as_deref()) {
-            let policy = policy_of(snapshot.state(), &service.id);
+        for service in services_in(&view, request.namespace.as_deref()) {
+            let policy = policy_of(view.state(), &service.id);
             if policy != api::SitePolicy::default() {
                 let service = service.id.to_string();
                 policies.push(ServicePolicy { service, policy });
             }
         }
         Ok(SitePolicyList {
-            revision: snapshot.revision,
+            revision: view.revision,
             policies,
         })
     }
@@ -205,12 +205,12 @@ impl Operations {
     pub(crate) async fn service_sites(
         self: &Arc<Self>,
         caller: &Caller,
-        snapshot: &Snapshot,
+        view: &View,
         service: &Service,
     ) -> ApiResult<ServiceSites> {
         let links = self.describe_links().await?;
-        let state = snapshot.state();
-        let mut applications = mapped_applications(snapshot, service);
+        let state = view.state();
+        let mut applications = mapped_applications(view, service);
         applications.retain(|application| may_read_details(application, caller));
         let mut own = describe_selection(state, service, &links);
         let is_unused = own.local_instances == 0 && own.sites.iter().all(|remote| remote.instances == 0);
@@ -220,19 +220,19 @@ impl Operations {
         }
         if !links.is_empty() && !shows_remote(&own) {
             let is_only_list = is_unused && service.mapped_applications.len() == 1 && !applications.is_empty();
-            if !is_only_list && let Some(detour) = find_detour(snapshot, service, &links) {
+            if !is_only_list && let Some(detour) = find_detour(view, service, &links) {
                 // The first reason says that the calls stay, which holds only for the list of the interface.
                 match own.reasons.first_mut() {
                     Some(decision) => *decision = detour,
                     None => own.reasons.push(detour),
                 }
             }
-            let shared = shared_interfaces(snapshot, &service.id).into_iter();
-            let detours = shared.filter_map(|interface| find_detour(snapshot, interface, &links));
+            let shared = shared_interfaces(view, &service.id).into_iter();
+            let detours = shared.filter_map(|interface| find_detour(view, interface, &links));
             own.reasons.extend(detours.take(MAX_DETOURS));
         }
         Ok(ServiceSites {
-            revision: snapshot.revision,
+            revision: view.revision,
             site: self.site().map(str::to_owned),
             own,
             applications: applications

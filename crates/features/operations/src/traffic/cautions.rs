@@ -77,7 +77,7 @@ fn other_vip_address(provider: &Instance, name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     #[test]
     fn a_hint_needs_all_instances_to_be_affected() {
@@ -91,8 +91,8 @@ mod tests {
             (&["tri://h:1/a.S", "dubbo://h:2/a.S", old], ""),
             (&[old], ""),
         ] {
-            let snapshot = snapshot_of(urls);
-            let found = snapshot.services().flat_map(|service| cautions(service));
+            let view = view_of(urls);
+            let found = view.services().flat_map(|service| cautions(service));
             assert_eq!(
                 String::from_iter(found.map(|one| one.code.to_string())),
                 expected,

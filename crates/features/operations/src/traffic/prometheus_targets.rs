@@ -145,11 +145,11 @@ impl Operations {
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> ApiResult<PrometheusTargetList> {
         let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
-            let mut services = services_in(&snapshot, namespace.as_deref());
+            let mut services = services_in(&view, namespace.as_deref());
             services.retain(|service| may_read_details(service, &caller));
             Ok(list(&ReadableServices {
                 services,

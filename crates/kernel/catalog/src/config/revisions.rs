@@ -13,7 +13,7 @@ use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
 use super::stored::VersionRecord;
 use super::{Config, ConfigId, ConfigWrite, REVISION_KEY, Version, history};
-use crate::{CorruptRecord, Snapshot};
+use crate::{CorruptRecord, View};
 
 impl Config {
     /// Whether it is a metadata revision.
@@ -76,7 +76,7 @@ impl ConfigWrite {
     }
 }
 
-impl Snapshot {
+impl View {
     /// The revisions in a namespace that an instance names, whether or not it is serving. Instances of all namespaces
     /// count, because Dubbo's metadata report can have another namespace than its registry.
     pub fn revisions_in_use(&self, namespace: &NamespaceId) -> BTreeSet<ConfigId> {
@@ -93,7 +93,7 @@ impl Snapshot {
         in_use
     }
 
-    /// The revisions in a namespace that can be pruned. The snapshot must be unrestricted.
+    /// The revisions in a namespace that can be pruned. The view must be unrestricted.
     ///
     /// A provider publishes its revision before it registers, so only those published before `cutoff` qualify. It does
     /// not publish again when it reconnects, so each application keeps its newest one.

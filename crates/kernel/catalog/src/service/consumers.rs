@@ -58,7 +58,7 @@ pub(super) fn distinct_processes(groups: &[ConsumerGroup]) -> Arc<[Instance]> {
 
 /// The directory of the consumers with `interface=*` in the same namespace and registry group. Returns `None` for the
 /// directory of an application.
-pub(super) fn any_interface_directory(directory: &ServiceDirectory) -> Option<ServiceDirectory> {
+pub(crate) fn any_interface_directory(directory: &ServiceDirectory) -> Option<ServiceDirectory> {
     tree::category_of_directory(&directory.path)?;
     let root = path::parent(path::parent(&directory.path));
     let path = tree::category_path(root, ServiceSelector::ANY, Category::Consumers.name());
@@ -67,7 +67,7 @@ pub(super) fn any_interface_directory(directory: &ServiceDirectory) -> Option<Se
 
 /// Whether `service` comes from the directory of `interface=*` and has nothing to show, because its consumers have
 /// left or are listed under one of the other `services`.
-pub(super) fn is_redundant<'s>(service: &Service, mut services: impl Iterator<Item = &'s Arc<Service>>) -> bool {
+pub(crate) fn is_redundant<'s>(service: &Service, mut services: impl Iterator<Item = &'s Arc<Service>>) -> bool {
     let id = &service.id;
     let Some(key) = id.key().filter(|key| key.interface() == ServiceSelector::ANY) else {
         return false;
@@ -88,7 +88,7 @@ mod tests {
     use orana_core::ServiceUrl;
     use orana_state::ClientProtocol;
 
-    use crate::Snapshot;
+    use crate::View;
     use crate::fixture::Fixture;
 
     /// Registers a consumer of `INTERFACE?PARAMETERS`.
@@ -100,9 +100,9 @@ mod tests {
 
     /// Each service that has consumers, as `ID PROVIDERS/CONSUMERS`.
     fn consumed_services(fixture: &Fixture) -> Vec<String> {
-        let snapshot = Snapshot::of_state(fixture.state.clone());
+        let view = View::of_state(fixture.state.clone());
         let mut rows = Vec::new();
-        for service in snapshot.services() {
+        for service in view.services() {
             let consumers = service.consumers(&[]).len();
             if consumers > 0 {
                 rows.push(format!("{} {}/{consumers}", service.id, service.provider_count()));

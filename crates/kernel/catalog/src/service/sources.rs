@@ -19,7 +19,7 @@ use crate::{EntryRole, Instance, InstanceGroup, Listing};
 
 static NEXT_SERIAL: AtomicU64 = AtomicU64::new(0);
 
-pub(super) type ListingsByDirectory = HashMap<ServiceDirectory, Arc<Listing>, RandomState>;
+pub(crate) type ListingsByDirectory = HashMap<ServiceDirectory, Arc<Listing>, RandomState>;
 
 /// An instance of a Dubbo 3 application, as far as the interfaces of the application need it.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ pub(crate) struct ApplicationProvider {
 }
 
 /// The listings that the services of one directory are made of.
-pub(super) struct ServiceSources<'l> {
+pub(crate) struct ServiceSources<'l> {
     directory: &'l ServiceDirectory,
     own: Option<&'l Listing>,
     consumers: Option<&'l Listing>,
@@ -63,14 +63,14 @@ enum KeyOrigin {
 }
 
 /// The directories of the applications that Dubbo 3 maps an interface to.
-pub(super) fn mapped_directories(providers: &Listing) -> impl Iterator<Item = ServiceDirectory> {
+pub(crate) fn mapped_directories(providers: &Listing) -> impl Iterator<Item = ServiceDirectory> {
     let namespace = &providers.directory.namespace;
     let names = providers.mapped_applications.iter();
     names.map(|name| ServiceDirectory::new(namespace, &application_directory(name).path))
 }
 
 impl<'l> ServiceSources<'l> {
-    pub(super) fn find(directory: &'l ServiceDirectory, listings: &'l ListingsByDirectory) -> ServiceSources<'l> {
+    pub(crate) fn find(directory: &'l ServiceDirectory, listings: &'l ListingsByDirectory) -> ServiceSources<'l> {
         let listing = |directory: ServiceDirectory| listings.get(&directory).map(Arc::as_ref);
         let own = listings.get(directory).map(Arc::as_ref);
         ServiceSources {
@@ -88,7 +88,7 @@ impl<'l> ServiceSources<'l> {
     }
 
     /// Leaves out these mapped applications, as if they had never registered.
-    pub(super) fn without(mut self, hidden_applications: &'l [String]) -> ServiceSources<'l> {
+    pub(crate) fn without(mut self, hidden_applications: &'l [String]) -> ServiceSources<'l> {
         let paths = BTreeSet::from_iter(hidden_applications.iter().map(|name| application_directory(name).path));
         self.applications
             .retain(|listing| !paths.contains(&listing.directory.path));
@@ -96,12 +96,12 @@ impl<'l> ServiceSources<'l> {
         self
     }
 
-    pub(super) fn has_services(&self) -> bool {
+    pub(crate) fn has_services(&self) -> bool {
         self.own.is_some() || self.consumers.is_some()
     }
 
     /// One service for an application, and one for each version and group of an interface.
-    pub(super) fn build(&self, state: &State) -> Vec<Arc<Service>> {
+    pub(crate) fn build(&self, state: &State) -> Vec<Arc<Service>> {
         let with_settings = ServiceSettings::services_in(state, self.directory);
         let own_groups = self.own.map_or(&[][..], |own| &own.groups);
         let own_consumers = self.consumers.map(ConsumerGroup::all_in).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! The services of a snapshot, indexed so that a request for one service or application need not look at the others.
+//! The services of a view, indexed so that a request for one service or application need not look at the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,13 +7,13 @@ use orana_core::NamespaceId;
 
 use super::{Service, ServiceId};
 
-/// Cheap to clone, because a snapshot may still hold the table when the next one changes it.
+/// Cheap to clone, because a view may still hold the table when the next one changes it.
 #[derive(Clone, Default)]
-pub(super) struct ServiceTable {
+pub(crate) struct ServiceTable {
     /// In the order of [`ServiceId::sort_key`].
-    pub(super) sorted: Arc<[Arc<Service>]>,
+    pub(crate) sorted: Arc<[Arc<Service>]>,
     /// The number of services in each namespace that has some.
-    pub(super) counts: BTreeMap<NamespaceId, usize>,
+    pub(crate) counts: BTreeMap<NamespaceId, usize>,
     /// The services that each application provides, or has registered a consumer of.
     by_application: BTreeMap<Arc<str>, Arc<BTreeSet<ServiceId>>>,
 }
@@ -27,20 +27,20 @@ fn applications(service: &Service) -> impl Iterator<Item = &Arc<str>> {
 }
 
 impl ServiceTable {
-    pub(super) fn named(&self, name: &str) -> &[Arc<Service>] {
+    pub(crate) fn named(&self, name: &str) -> &[Arc<Service>] {
         let start = self.sorted.partition_point(|service| service.id.interface() < name);
         let end = self.sorted.partition_point(|service| service.id.interface() <= name);
         &self.sorted[start..end]
     }
 
-    pub(super) fn involving<'t>(&'t self, application: &str) -> impl Iterator<Item = &'t Arc<Service>> + use<'t> {
+    pub(crate) fn involving<'t>(&'t self, application: &str) -> impl Iterator<Item = &'t Arc<Service>> + use<'t> {
         let ids = self.by_application.get(application).into_iter();
         ids.flat_map(|ids| ids.iter())
             .filter_map(|id| self.sorted.get(position(&self.sorted, id).ok()?))
     }
 
     /// Removes those of `removed` that the table has, and then adds `added`.
-    pub(super) fn replace(&mut self, removed: &[Arc<Service>], mut added: Vec<Arc<Service>>) {
+    pub(crate) fn replace(&mut self, removed: &[Arc<Service>], mut added: Vec<Arc<Service>>) {
         let previous = self.sorted.clone();
         let gone = removed
             .iter()

@@ -47,9 +47,9 @@ async fn select_instances<T: Send + 'static>(
     request.caller.check_path("*", "/")?;
     let clients = request.adapter.grpc.clients();
     let ids = ConnectionIds::new(&clients);
-    let snapshot = request.catalog().view(&request.caller).await?;
+    let view = request.catalog().view(&request.caller).await?;
     let selected = request.catalog().blocking(move |_| {
-        let services = snapshot.services();
+        let services = view.services();
         let instances = services.flat_map(|service| PublishedInstance::of_service(&service.id, &service.instances));
         instances
             .filter_map(|instance| select(ids.client_of(&instance), instance))

@@ -124,14 +124,14 @@ impl MetricsPage<'_> {
     }
 
     pub(super) fn add_inventory(&mut self, catalog: &Catalog) {
-        let snapshot = catalog.unrestricted_view_blocking();
+        let view = catalog.unrestricted_view_blocking();
         let now = wall_time();
         let mut instances = [0; HEALTH_LABELS.len()];
-        for instance in snapshot.services().flat_map(|service| service.instances.iter()) {
+        for instance in view.services().flat_map(|service| service.instances.iter()) {
             instances[health_position(&instance.health(now))] += 1;
         }
         self.about("Services in all namespaces. All members have the same number")
-            .gauge("services", snapshot.services().count() as u64);
+            .gauge("services", view.services().count() as u64);
         let instances = LabeledMetric {
             label: "health",
             series: HEALTH_LABELS.into_iter().zip(instances.map(count)).collect(),
@@ -139,7 +139,7 @@ impl MetricsPage<'_> {
         self.about("Instances of all services. Rules do not change their health here")
             .metric("instances", instances);
         self.about("Configurations and rules in all namespaces")
-            .gauge("configs", ConfigId::all(snapshot.state(), None).len() as u64);
+            .gauge("configs", ConfigId::all(view.state(), None).len() as u64);
     }
 
     pub(super) fn add_writes(&mut self, member: &MemberHandle) {

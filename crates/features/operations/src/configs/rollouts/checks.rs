@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
-use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, Snapshot, StageAudience};
+use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, StageAudience, View};
 use orana_core::Timestamp;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -45,17 +45,17 @@ pub(super) fn overrides_of(policy: &RolloutPolicy) -> EndpointOverrides<'_> {
 }
 
 /// A drained instance is left out, because it is about to stop and may report that as a failure.
-pub(super) fn find_endpoints(snapshot: &Snapshot, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
+pub(super) fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
     let mut endpoints = Endpoints::new();
     for (service_group, directory) in record.services.iter().enumerate() {
-        for instance in snapshot
+        for instance in view
             .in_directory(directory)
             .flat_map(|service| service.instances.iter())
         {
             if instance.is_drained || instance.is_remote() {
                 continue;
             }
-            for participant in Participant::running(wanted, snapshot, directory, instance) {
+            for participant in Participant::running(wanted, view, directory, instance) {
                 let Some(probe) = health_probe(instance, overrides_of(&record.rollout.policy), "") else {
                     continue;
                 };
@@ -155,7 +155,7 @@ impl Operations {
     /// Checks the watched instances and runs the query. `audience` is `None` once the rollout has ended.
     pub(super) async fn run_checks(
         &self,
-        snapshot: &Snapshot,
+        view: &View,
         record: &mut RolloutRecord,
         audience: Option<&StageAudience>,
         listeners: &StageableListeners,
@@ -170,7 +170,7 @@ impl Operations {
         if vacancies > 0 {
             wanted.extend(listeners.participants());
         }
-        let endpoints = find_endpoints(snapshot, record, &wanted);
+        let endpoints = find_endpoints(view, record, &wanted);
         let rollout = &mut record.rollout;
         if let Some(audience) = audience.filter(|_| vacancies > 0) {
             let unwatched = sample_order(&rollout.instances, listeners.reports.keys(), &endpoints);

@@ -27,7 +27,7 @@ const MAX_CHECK_GAP: Duration = Duration::from_secs(10);
 /// Checks continue this long after the canaries lost the new content, to show whether they recover.
 const RECOVERY_WATCH: Duration = Duration::from_mins(1);
 const RETENTION: Duration = Duration::from_hours(7 * 24);
-/// Each round holds a snapshot and the config's content.
+/// Each round holds a view and the config's content.
 const MAX_ROUNDS: usize = 256;
 
 fn needs_checks(rollout: &Rollout, now: Timestamp) -> bool {
@@ -101,18 +101,18 @@ impl Operations {
 
     /// Returns whether the rollout needs further rounds.
     async fn run_round(self: &Arc<Self>, id: &ConfigId, quorum_since: Instant) -> ApiResult<bool> {
-        let snapshot = self.catalog.unrestricted_view().await?;
-        let read = || OpenRollout::read(snapshot.state(), id);
+        let view = self.catalog.unrestricted_view().await?;
+        let read = || OpenRollout::read(view.state(), id);
         let Some(mut open) = read()?.filter(|open| needs_checks(&open.record.rollout, wall_time())) else {
             return Ok(false);
         };
         let stored = open.record.clone();
-        let listeners = self.stageable_listeners(snapshot.state(), &open).await;
+        let listeners = self.stageable_listeners(view.state(), &open).await;
         let transition = if open.is_overtaken() {
             Some(Transition::Supersede)
         } else {
             let audience = open.config.staged().map(|(_, audience)| audience);
-            self.run_checks(&snapshot, &mut open.record, audience, &listeners).await;
+            self.run_checks(&view, &mut open.record, audience, &listeners).await;
             let now = wall_time();
             decide(&open.record.rollout, now - quorum_since.elapsed(), now)
         };
@@ -127,7 +127,7 @@ impl Operations {
             return Ok(true);
         };
         let author = Author::ServerFor(&stored.account);
-        let applied = self.apply_transition(&snapshot, author, open, transition.clone(), &listeners, None);
+        let applied = self.apply_transition(&view, author, open, transition.clone(), &listeners, None);
         let Err(error) = applied.await else {
             return Ok(true);
         };
@@ -141,7 +141,7 @@ impl Operations {
         };
         // Stopping must work even if the author has run out of space. Nobody pays then, so this round's checks are dropped.
         if let Some(open) = read()? {
-            self.apply_transition(&snapshot, Author::Server, open, stop, &listeners, None)
+            self.apply_transition(&view, Author::Server, open, stop, &listeners, None)
                 .await?;
         }
         Ok(true)

@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use orana_access::Account;
 use orana_access::resources::application_path;
 use orana_api::rollouts::WatchedInstance;
-use orana_catalog::{Audience, Config, ConfigId, ConfigListener, Instance, Snapshot};
+use orana_catalog::{Audience, Config, ConfigId, ConfigListener, Instance, View};
 use orana_state::{AccountId, ClientProtocol, ServiceDirectory, State};
 
 use super::record::OpenRollout;
@@ -65,7 +65,7 @@ impl Participant {
     /// The participants that are at the host of an instance, and whose account has registered it.
     pub(super) fn running<'p>(
         participants: &'p BTreeSet<Participant>,
-        snapshot: &Snapshot,
+        view: &View,
         directory: &ServiceDirectory,
         instance: &Instance,
     ) -> Vec<&'p Participant> {
@@ -76,14 +76,14 @@ impl Participant {
         participants
             .range(&first..)
             .take_while(|one| one.host == first.host)
-            .filter(|one| one.has_registered(snapshot, directory, instance))
+            .filter(|one| one.has_registered(view, directory, instance))
             .collect()
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the snapshot has returned the instance")]
-    fn has_registered(&self, snapshot: &Snapshot, directory: &ServiceDirectory, instance: &Instance) -> bool {
+    #[expect(clippy::disallowed_methods, reason = "the view has returned the instance")]
+    fn has_registered(&self, view: &View, directory: &ServiceDirectory, instance: &Instance) -> bool {
         let Some(account) = &self.account else { return true };
-        let state = snapshot.state();
+        let state = view.state();
         instance
             .registrations
             .iter()
@@ -161,7 +161,7 @@ impl StageableListeners {
     /// registered or reported that name, be allowed to register it in the config's namespace, and pass [`may_own`].
     /// Of `pay` and `pay-api`, the longer name owns `pay-api.yaml`.
     #[expect(clippy::disallowed_methods, reason = "the result is never shown")]
-    pub(super) fn find_owner(&self, snapshot: &Snapshot, id: &ConfigId) -> Option<String> {
+    pub(super) fn find_owner(&self, view: &View, id: &ConfigId) -> Option<String> {
         let participants = self.participants();
         let mut claims = BTreeSet::new();
         for (one, report) in &self.reports {
@@ -171,7 +171,7 @@ impl StageableListeners {
                 .filter(|name| is_config_of(&id.data_id, name));
             claims.extend(names.map(|name| (name.as_str(), application_path("", name), &one.account)));
         }
-        for service in snapshot.services() {
+        for service in view.services() {
             let directory = service.id.directory();
             for instance in service
                 .instances
@@ -179,12 +179,12 @@ impl StageableListeners {
                 .filter(|one| is_config_of(&id.data_id, one.application()))
             {
                 let name = instance.application();
-                for one in Participant::running(&participants, snapshot, directory, instance) {
+                for one in Participant::running(&participants, view, directory, instance) {
                     claims.insert((&**name, application_path(&directory.path, name), &one.account));
                 }
             }
         }
-        let state = snapshot.state();
+        let state = view.state();
         claims.retain(|(name, path, account)| {
             may_write(state, account.as_deref(), &id.namespace, path) && may_own(state, account.as_deref(), name, id)
         });

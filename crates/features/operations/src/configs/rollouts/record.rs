@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use orana_api::message;
 use orana_api::rollouts::{Rollout, RolloutState};
-use orana_catalog::{Config, ConfigId, CorruptRecord, Snapshot};
+use orana_catalog::{Config, ConfigId, CorruptRecord, View};
 use orana_core::{NamespaceId, Timestamp};
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid};
@@ -71,16 +71,16 @@ pub(crate) fn rollout_state(state: &State, id: &ConfigId) -> Result<Option<Rollo
     Ok(OpenRollout::read(state, id)?.map(|open| open.current().state))
 }
 
-/// The rollouts in the snapshot that need an operator: those that are paused or were just rolled back.
+/// The rollouts in the view that need an operator: those that are paused or were just rolled back.
 #[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
-pub(crate) fn stopped_rollouts(snapshot: &Snapshot, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
-    let state = snapshot.state();
+pub(crate) fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
+    let state = view.state();
     let with_release = ConfigId::with_canary_release(state, namespace);
     let mut stopped = Vec::new();
     for (id, record) in stored_rollouts(state, namespace) {
         let is_recent = now - record.changed_at < ROLLBACK_NOTICE;
         if (is_recent || with_release.contains(&id))
-            && snapshot.shows_config(&id)
+            && view.shows_config(&id)
             && let Ok(Some(open)) = OpenRollout::read(state, &id)
         {
             let rollout = open.current();

@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::configs::PutConfig;
 use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
 use orana_api::{Message, ProblemCode, message};
-use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, Snapshot, StageAudience};
+use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience, View};
 use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
@@ -53,7 +53,7 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
 }
 
 #[expect(clippy::disallowed_methods, reason = "counts only the caller's rollouts")]
-fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> ApiResult<()> {
+fn check_can_start(view: &View, caller: &Caller, config: &Config) -> ApiResult<()> {
     check_no_rollout(config)?;
     if open_release(config).is_some() {
         return Err(ApiError::conflict(message!(
@@ -62,7 +62,7 @@ fn check_can_start(snapshot: &Snapshot, caller: &Caller, config: &Config) -> Api
             data_id = config.id.display_data_id()
         )));
     }
-    let state = snapshot.state();
+    let state = view.state();
     let released = ConfigId::with_canary_release(state, Some(&config.id.namespace));
     let is_own = |id: &&ConfigId| {
         let other = OpenRollout::read(state, id).ok().flatten();
@@ -99,7 +99,7 @@ fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option
 
 /// The services to probe: of those that each participant has registered, the ones that fit best and have a health endpoint.
 fn find_services(
-    snapshot: &Snapshot,
+    view: &View,
     caller: &Caller,
     id: &ConfigId,
     policy: &RolloutPolicy,
@@ -107,9 +107,9 @@ fn find_services(
 ) -> Vec<ServiceDirectory> {
     let participants = listeners.participants();
     let mut by_participant: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for service in snapshot.services().filter(|service| may_read_details(service, caller)) {
+    for service in view.services().filter(|service| may_read_details(service, caller)) {
         for instance in service.instances.iter() {
-            for participant in Participant::running(&participants, snapshot, service.id.directory(), instance) {
+            for participant in Participant::running(&participants, view, service.id.directory(), instance) {
                 let name = &**instance.application();
                 let is_named =
                     is_config_of(&id.data_id, name) || listeners.reports[participant].applications.contains(name);
@@ -134,7 +134,7 @@ fn find_services(
 }
 
 /// What the rollout will not protect.
-fn limitations(snapshot: &Snapshot, record: &RolloutRecord, listeners: &StageableListeners) -> Vec<Message> {
+fn limitations(view: &View, record: &RolloutRecord, listeners: &StageableListeners) -> Vec<Message> {
     let mut warnings = Vec::new();
     if listeners.unstageable > 0 {
         warnings.push(message!(
@@ -143,7 +143,7 @@ fn limitations(snapshot: &Snapshot, record: &RolloutRecord, listeners: &Stageabl
             count = listeners.unstageable
         ));
     }
-    let checked = find_endpoints(snapshot, record, &listeners.participants()).len();
+    let checked = find_endpoints(view, record, &listeners.participants()).len();
     if checked < listeners.reports.len() {
         warnings.push(message!(
             RolloutUnchecked,
@@ -158,7 +158,7 @@ fn limitations(snapshot: &Snapshot, record: &RolloutRecord, listeners: &Stageabl
 /// A rollout before its first stage.
 #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
 fn new_record(
-    snapshot: &Snapshot,
+    view: &View,
     caller: &Caller,
     request: StartRollout,
     write: &PlannedWrite,
@@ -168,7 +168,7 @@ fn new_record(
     let id = &write.id;
     let policy = request
         .policy
-        .or(namespace_policy(snapshot.state(), &id.namespace)?.unwrap_or_default());
+        .or(namespace_policy(view.state(), &id.namespace)?.unwrap_or_default());
     let mut added_keys = write.compare_keys().added;
     added_keys.truncate(if sees_config_secrets(caller, id) {
         MAX_ADDED_KEYS
@@ -180,9 +180,9 @@ fn new_record(
         content_md5: content_md5(&request.content),
         account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
         owner,
-        services: find_services(snapshot, caller, id, &policy, listeners),
+        services: find_services(view, caller, id, &policy, listeners),
         rollout: Rollout {
-            id: snapshot.state().zxid().0,
+            id: view.state().zxid().0,
             revision: 0,
             config: id.to_name(),
             state: RolloutState::Running,
@@ -213,32 +213,32 @@ impl Operations {
 
     #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
-        let (snapshot, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.check_policy(caller, &request.policy)?;
-        let config = snapshot.config(&id)?;
-        check_can_start(&snapshot, caller, &config)?;
+        let config = view.config(&id)?;
+        check_can_start(&view, caller, &config)?;
         let direct = as_direct_publish(&request);
         let planned = plan_put(&config, direct.clone(), caller)?;
         let write = planned.writes[0].clone();
         let dry_run = ChangeOptions::new(true, None, None);
-        let mut change = self.publish(snapshot.clone(), caller, planned, &dry_run).await?;
+        let mut change = self.publish(view.clone(), caller, planned, &dry_run).await?;
         let all = self.catalog.config_listeners(&id).await;
-        let readers = StageableListeners::new(snapshot.state(), &config, None, &all);
+        let readers = StageableListeners::new(view.state(), &config, None, &all);
         // The author may be allowed to change the config without seeing its application.
         let owner = readers.find_owner(&self.catalog.unrestricted_view().await?, &id);
-        let listeners = StageableListeners::new(snapshot.state(), &config, owner.as_deref(), &all);
+        let listeners = StageableListeners::new(view.state(), &config, owner.as_deref(), &all);
         if change.writes.is_empty() || listeners.hosts.is_empty() {
             return self.publish_unstaged(caller, direct, &listeners).await;
         }
 
         let is_dry_run = request.dry_run;
-        let record = new_record(&snapshot, caller, request, &write, owner, &listeners)?;
+        let record = new_record(&view, caller, request, &write, owner, &listeners)?;
         change.dry_run = is_dry_run;
-        for warning in limitations(&snapshot, &record, &listeners) {
+        for warning in limitations(&view, &record, &listeners) {
             change.warnings.push(warning.to_string());
             change.validation_warnings.push(warning);
         }
-        let previous = OpenRollout::read(snapshot.state(), &id)?;
+        let previous = OpenRollout::read(view.state(), &id)?;
         let mut open = OpenRollout {
             config,
             record,
@@ -258,7 +258,7 @@ impl Operations {
                 ),
             };
             change.revision = self
-                .write_first_stage(&snapshot, caller, &mut open, release, &listeners)
+                .write_first_stage(&view, caller, &mut open, release, &listeners)
                 .await?
                 .0;
             if let Err(error) = self.discard_draft(caller, &id).await {
@@ -307,7 +307,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     async fn write_first_stage(
         &self,
-        snapshot: &Snapshot,
+        view: &View,
         caller: &Caller,
         open: &mut OpenRollout,
         mut release: ConfigWrite,
@@ -317,7 +317,7 @@ impl Operations {
             base: open.record.base,
             addresses: Some(BTreeSet::new()),
         };
-        self.run_checks(snapshot, &mut open.record, Some(&audience), listeners)
+        self.run_checks(view, &mut open.record, Some(&audience), listeners)
             .await;
         let rollout = &mut open.record.rollout;
         rollout.since = wall_time();
@@ -331,7 +331,7 @@ impl Operations {
         let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
         let author = Author::Client(caller);
         let mut plan = ConfigPlan::default();
-        plan.add(snapshot.state(), &snapshot.named_by_rule(&release.id), author, &release)?;
+        plan.add(view.state(), &view.named_by_rule(&release.id), author, &release)?;
         plan.change.records.push(open.write());
         Ok(self
             .catalog

@@ -3,7 +3,7 @@
 
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{Message, message};
-use orana_catalog::{Audience, Author, CanaryRelease, Config, ConfigPlan, ConfigWrite, Snapshot, StageAudience};
+use orana_catalog::{Audience, Author, CanaryRelease, Config, ConfigPlan, ConfigWrite, StageAudience, View};
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
@@ -143,7 +143,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn apply_transition(
         &self,
-        snapshot: &Snapshot,
+        view: &View,
         author: Author<'_>,
         mut open: OpenRollout,
         transition: Transition,
@@ -152,12 +152,7 @@ impl Operations {
     ) -> ApiResult<Rollout> {
         let change = plan_transition(&mut open, transition, listeners);
         let mut plan = ConfigPlan::default();
-        change.add_to(
-            &mut plan,
-            snapshot.state(),
-            &snapshot.named_by_rule(&open.config.id),
-            author,
-        )?;
+        change.add_to(&mut plan, view.state(), &view.named_by_rule(&open.config.id), author)?;
         let rollout = open.record.rollout;
         let note = AuditNote::new(change.event, Some(reason.unwrap_or(&describe_step(&rollout))));
         let revision = self.catalog.commit(author, note, plan).await?.0;

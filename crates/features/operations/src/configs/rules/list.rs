@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
-use orana_catalog::{ConfigId, Service, Snapshot};
+use orana_catalog::{ConfigId, Service, View};
 use orana_core::{NamespaceId, ServiceSelector};
 use orana_transport::ApiResult;
 
@@ -42,14 +42,14 @@ fn state_of(of_text: RuleState, has_services: bool) -> RuleState {
 
 /// The services with processes that a rule concerns.
 fn concerned_services<'s>(
-    snapshot: &'s Snapshot,
+    view: &'s View,
     namespace: &'s NamespaceId,
     key: &'s str,
 ) -> impl Iterator<Item = &'s Arc<Service>> {
     let (subject, kind) = rule_subject_of(key);
     let by_interface = match subject.split_once(':') {
-        Some((ServiceSelector::ANY, _)) => snapshot.services().collect(),
-        Some((interface, _)) => snapshot.named(interface).collect(),
+        Some((ServiceSelector::ANY, _)) => view.services().collect(),
+        Some((interface, _)) => view.named(interface).collect(),
         None => Vec::new(),
     };
     let is_subject = move |service: &Service| {
@@ -62,10 +62,7 @@ fn concerned_services<'s>(
             || service.wildcard_keys().any(|key| rule_subject(key) == subject)
     };
     let mut seen = HashSet::new();
-    let candidates = snapshot
-        .involving(subject)
-        .chain(snapshot.named(subject))
-        .chain(by_interface);
+    let candidates = view.involving(subject).chain(view.named(subject)).chain(by_interface);
     candidates.filter(move |service| {
         let has_processes = service.provider_count() > 0 || !service.registered_consumers.is_empty();
         service.id.namespace == *namespace && has_processes && is_subject(service) && seen.insert(service.serial)
@@ -75,18 +72,17 @@ fn concerned_services<'s>(
 /// The wanted rules that the caller may see, in one namespace or in all.
 pub(crate) fn find_rules(
     book: &RuleIndex,
-    snapshot: &Snapshot,
+    view: &View,
     namespace: Option<&str>,
     is_wanted: impl Fn(&ConfigId) -> bool,
 ) -> Vec<FoundRule> {
-    let is_found = |id: &ConfigId| {
-        namespace.is_none_or(|name| *id.namespace == *name) && is_wanted(id) && snapshot.shows_config(id)
-    };
+    let is_found =
+        |id: &ConfigId| namespace.is_none_or(|name| *id.namespace == *name) && is_wanted(id) && view.shows_config(id);
     let mut found = Vec::new();
     for rule in book.all().filter(|rule| is_found(&rule.id)) {
         let key = rule.id.dubbo_key();
         let of_text = *rule.state_of_text.get_or_init(|| state_of_text(&key, &rule.text));
-        let mut services = concerned_services(snapshot, &rule.id.namespace, &key);
+        let mut services = concerned_services(view, &rule.id.namespace, &key);
         found.push(FoundRule {
             id: rule.id.clone(),
             state: state_of(of_text, services.next().is_some()),
@@ -106,13 +102,13 @@ pub(crate) fn find_rules(
 
 impl FoundRule {
     #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
-    pub(crate) fn author(&self, snapshot: &Snapshot, caller: &Caller) -> Option<String> {
-        summarize_config(snapshot.state(), &self.id, caller).current.user
+    pub(crate) fn author(&self, view: &View, caller: &Caller) -> Option<String> {
+        summarize_config(view.state(), &self.id, caller).current.user
     }
 
     /// Its row, without the clauses.
     #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
-    pub(crate) fn summarize(&self, snapshot: &Snapshot, caller: &Caller) -> RuleSummary {
+    pub(crate) fn summarize(&self, view: &View, caller: &Caller) -> RuleSummary {
         let key = self.id.dubbo_key();
         let (subject, kind) = rule_subject_of(&key);
         let mut summary = RuleSummary {
@@ -128,8 +124,8 @@ impl FoundRule {
             clauses: Vec::new(),
         };
         if self.state != RuleState::Misplaced {
-            summary.config = summarize_config(snapshot.state(), &self.id, caller);
-            summary.services = concerned_services(snapshot, &self.id.namespace, &key).count();
+            summary.config = summarize_config(view.state(), &self.id, caller);
+            summary.services = concerned_services(view, &self.id.namespace, &key).count();
         }
         summary
     }
@@ -156,17 +152,17 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
 impl Operations {
     /// Lists the rules.
     pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> ApiResult<RuleList> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let scope = match (&request.service, &request.application) {
             (Some(id), _) => Some(vec![find_service(
-                &snapshot,
+                &view,
                 caller,
                 ServiceRef::new(id, &request.namespace, &None),
             )?]),
-            (None, Some(name)) => Some(snapshot.involving(name).cloned().collect()),
+            (None, Some(name)) => Some(view.involving(name).cloned().collect()),
             (None, None) => None,
         };
-        let book = self.rule_index(&snapshot).await?;
+        let book = self.rule_index(&view).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -174,9 +170,9 @@ impl Operations {
                 let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
                 words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
-            let rules = find_rules(&book, &snapshot, request.namespace.as_deref(), is_wanted);
+            let rules = find_rules(&book, &view, request.namespace.as_deref(), is_wanted);
             let pages = operations.pages(&request);
-            let mut selected = pages.describing(&rules, |rule| rule.summarize(&snapshot, &caller))?;
+            let mut selected = pages.describing(&rules, |rule| rule.summarize(&view, &caller))?;
             for rule in &mut selected.rows {
                 add_clauses(rule, &book, &caller);
             }

@@ -25,9 +25,9 @@ impl Operations {
         let key = &request.data_id;
         let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
         let id = ConfigId::of_rule(&namespace, key)?;
-        let snapshot = self.catalog.view(caller).await?;
-        snapshot.check_config(caller, &id, Access::Read)?;
-        let config = snapshot.config(&id)?;
+        let view = self.catalog.view(caller).await?;
+        view.check_config(caller, &id, Access::Read)?;
+        let config = view.config(&id)?;
         let (_, kind) = rule_subject_of(key);
         let Some(present) = config.version().filter(|_| ROUTING_KINDS.contains(&kind)) else {
             let cause = message!(
@@ -51,6 +51,6 @@ impl Operations {
         };
         let change = PlannedChange::new(event, vec![write]);
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        self.publish(snapshot, caller, change, &options).await
+        self.publish(view, caller, change, &options).await
     }
 }

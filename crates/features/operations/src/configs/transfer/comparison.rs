@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
-use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, Snapshot};
+use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, View};
 use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
@@ -30,18 +30,18 @@ fn state_of(first: Option<&ContentBytes>, second: Option<&ContentBytes>) -> Opti
 }
 
 /// Leaves out a name unless the caller may read it in both namespaces. Blocks.
-fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) -> ApiResult<Vec<ComparedConfig>> {
+fn compare(view: &View, caller: &Caller, request: &CompareNamespaces) -> ApiResult<Vec<ComparedConfig>> {
     let namespace = parse_namespace("namespace", &request.namespace)?;
     let other = parse_namespace("with", &request.with)?;
     let ids = match &request.config {
         Some(name) => vec![parse_name(&namespace, name)?],
         None => [&namespace, &other]
             .into_iter()
-            .flat_map(|namespace| visible_ids(snapshot, namespace, request.group.as_deref()))
+            .flat_map(|namespace| visible_ids(view, namespace, request.group.as_deref()))
             .collect(),
     };
     let names: BTreeSet<_> = ids.into_iter().map(|id| (id.group, id.data_id)).collect();
-    let is_readable = |id: &ConfigId| snapshot.shows_content(caller, id);
+    let is_readable = |id: &ConfigId| view.shows_content(caller, id);
     let deadline = Instant::now() + DIFF_TIME;
     let mut diff_bytes = 0;
     let mut rows = Vec::new();
@@ -51,8 +51,8 @@ fn compare(snapshot: &Snapshot, caller: &Caller, request: &CompareNamespaces) ->
         if !is_readable(&first) || !is_readable(&second) {
             continue;
         }
-        let first = snapshot.config(&first)?;
-        let second = snapshot.config(&second)?;
+        let first = view.config(&first)?;
+        let second = view.config(&second)?;
         // An account that can write one side could otherwise confirm its guess at a secret on the other.
         let sees_secrets = [&first, &second].map(|config| sees_config_secrets(caller, &config.id));
         let compares_secrets = sees_secrets[0] == sees_secrets[1];
@@ -97,13 +97,13 @@ impl Operations {
         self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
             Ok(NamespaceComparison {
-                revision: snapshot.revision,
-                configs: compare(&snapshot, &caller, &request)?,
+                revision: view.revision,
+                configs: compare(&view, &caller, &request)?,
             })
         })
         .await

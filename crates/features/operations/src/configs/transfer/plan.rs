@@ -8,7 +8,7 @@ use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFil
 use orana_api::{MessageCode, ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
-    Snapshot, Version,
+    Version, View,
 };
 use orana_core::NamespaceId;
 use orana_state::Zxid;
@@ -164,12 +164,12 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
 /// Those of `wanted` that do not exist yet. Creating a namespace takes permission on all namespaces.
 #[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
 fn new_namespaces(
-    snapshot: &Snapshot,
+    view: &View,
     caller: &Caller,
     mut wanted: BTreeMap<NamespaceId, NamespaceLabel>,
 ) -> ApiResult<BTreeMap<NamespaceId, NamespaceLabel>> {
     // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
-    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(snapshot.state(), id));
+    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(view.state(), id));
     if !wanted.is_empty() {
         caller.check_path("*", "/")?;
     }
@@ -178,7 +178,7 @@ fn new_namespaces(
 
 /// The caller must be allowed to write every configuration, also one that stays. Blocks.
 pub(super) fn plan_transfer(
-    snapshot: &Snapshot,
+    view: &View,
     caller: &Caller,
     mut input: TransferInput,
     terms: TransferPolicy,
@@ -191,7 +191,7 @@ pub(super) fn plan_transfer(
     let mut arriving_bytes = 0;
     for incoming in input.configs {
         let id = incoming.id.clone();
-        snapshot.check_config(caller, &id, Access::Write)?;
+        view.check_config(caller, &id, Access::Write)?;
         if !seen.insert(id.clone()) {
             return Err(ApiError::conflict(message!(
                 TransferDuplicate,
@@ -200,7 +200,7 @@ pub(super) fn plan_transfer(
                 group = id.group
             )));
         }
-        let present = snapshot.config(&id)?;
+        let present = view.config(&id)?;
         if present.is_generated {
             input.skipped.push(skipped(&id, SkipReason::Generated));
             continue;
@@ -238,7 +238,7 @@ pub(super) fn plan_transfer(
     let mut decided = PlannedTransfer {
         rows: Vec::new(),
         writes: Vec::new(),
-        new_namespaces: new_namespaces(snapshot, caller, input.namespaces)?,
+        new_namespaces: new_namespaces(view, caller, input.namespaces)?,
         skipped: input.skipped,
     };
     for (mut row, write) in planned {

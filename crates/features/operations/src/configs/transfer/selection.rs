@@ -3,7 +3,7 @@
 use orana_access::Caller;
 use orana_api::message;
 use orana_api::transfers::{SkipReason, SkippedFile};
-use orana_catalog::{Access, ConfigId, MAX_CONFIG_BYTES, Snapshot, Version};
+use orana_catalog::{Access, ConfigId, MAX_CONFIG_BYTES, Version, View};
 use orana_core::NamespaceId;
 use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult, shorten};
@@ -41,8 +41,8 @@ pub(super) fn skipped(id: &ConfigId, reason: SkipReason) -> SkippedFile {
 }
 
 /// The configurations of a namespace or of one of its groups.
-pub(super) fn visible_ids(snapshot: &Snapshot, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
-    let mut ids = snapshot.config_ids(namespace);
+pub(super) fn visible_ids(view: &View, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
+    let mut ids = view.config_ids(namespace);
     ids.retain(|id| group.is_none_or(|group| *id.group == *group));
     ids
 }
@@ -50,7 +50,7 @@ pub(super) fn visible_ids(snapshot: &Snapshot, namespace: &str, group: Option<&s
 impl Selection {
     /// Those of `names`; without any, all that the caller sees. Blocks.
     pub(super) fn read(
-        snapshot: &Snapshot,
+        view: &View,
         caller: &Caller,
         namespace: &NamespaceId,
         group: Option<&str>,
@@ -60,7 +60,7 @@ impl Selection {
             return Err(caller.reject_foreign(namespace).into());
         }
         let mut ids = match names {
-            [] => visible_ids(snapshot, namespace, group),
+            [] => visible_ids(view, namespace, group),
             _ if group.is_some() => return Err(ApiError::field("group", "specify either `group` or `configs`")),
             _ => {
                 let named = names.iter().map(|name| parse_name(namespace, name));
@@ -75,12 +75,12 @@ impl Selection {
         let mut selection = Selection::default();
         let mut bytes = 0;
         for id in ids {
-            if names.is_empty() && !snapshot.shows_content(caller, &id) {
+            if names.is_empty() && !view.shows_content(caller, &id) {
                 selection.skipped.push(skipped(&id, SkipReason::Protected));
                 continue;
             }
-            snapshot.check_config(caller, &id, Access::Read)?;
-            let config = snapshot.config(&id)?;
+            view.check_config(caller, &id, Access::Read)?;
+            let config = view.config(&id)?;
             let Some(stored) = config.current else {
                 return Err(ApiError::not_found(message!(
                     TransferMissing,

@@ -4,9 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orana_catalog::{
-    Instance, LinkRecord, ListAudience, Service, ServiceId, ServiceKind, Snapshot, application_directory,
-};
+use orana_catalog::{Instance, LinkRecord, ListAudience, Service, ServiceId, ServiceKind, View, application_directory};
 use orana_core::Category;
 use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
 
@@ -42,36 +40,36 @@ fn mapped_directories(service: &Service) -> impl Iterator<Item = ServiceDirector
 impl DrainForecast {
     /// `answering` has the names of the sites whose links answer now. Blocks.
     #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
-    pub(super) fn new(snapshot: &Snapshot, targets: Vec<DrainTarget>, answering: &BTreeSet<String>) -> DrainForecast {
+    pub(super) fn new(view: &View, targets: Vec<DrainTarget>, answering: &BTreeSet<String>) -> DrainForecast {
         let mut forecast = DrainForecast {
             targets,
             services: Vec::new(),
             drained: BTreeMap::new(),
         };
-        for service in snapshot.services() {
+        for service in view.services() {
             if service.instances.iter().any(|one| forecast.covers(service, one)) {
                 forecast.services.push(Arc::clone(service));
             }
         }
-        let has_links = !LinkRecord::names_with_lease(snapshot.state()).is_empty();
+        let has_links = !LinkRecord::names_with_lease(view.state()).is_empty();
         if has_links {
-            let interfaces = forecast.interfaces_of_emptied_applications(snapshot);
+            let interfaces = forecast.interfaces_of_emptied_applications(view);
             forecast.services.extend(interfaces);
         }
         forecast.services.sort_by(|one, other| one.id.cmp(&other.id));
         forecast.services.dedup_by(|one, other| one.id == other.id);
         if has_links {
-            forecast.drained = forecast.try_drain(snapshot, answering);
+            forecast.drained = forecast.try_drain(view, answering);
         }
         forecast
     }
 
     /// The same application can provide other interfaces, versions and groups at another site.
-    fn interfaces_of_emptied_applications(&self, snapshot: &Snapshot) -> Vec<Arc<Service>> {
+    fn interfaces_of_emptied_applications(&self, view: &View) -> Vec<Arc<Service>> {
         let emptied = self.services.iter().filter(|one| self.needs_other_site(one));
         let emptied: BTreeSet<&ServiceDirectory> = emptied.map(|service| service.id.directory()).collect();
         let mut interfaces = Vec::new();
-        for service in snapshot.services() {
+        for service in view.services() {
             if mapped_directories(service).any(|one| emptied.contains(&one)) && self.needs_other_site(service) {
                 interfaces.push(Arc::clone(service));
             }
@@ -80,8 +78,8 @@ impl DrainForecast {
     }
 
     #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
-    fn try_drain(&self, snapshot: &Snapshot, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
-        let mut state = snapshot.state().clone();
+    fn try_drain(&self, view: &View, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
+        let mut state = view.state().clone();
         let mut actions = Vec::new();
         for site in LinkRecord::names_with_lease(&state) {
             if !answering.contains(&site) {
@@ -90,7 +88,7 @@ impl DrainForecast {
         }
         for target in &self.targets {
             let record = RecordWrite::new(Area::Drains, &[&target.id()], Some(Vec::new()));
-            let change = target.change(snapshot, vec![record]);
+            let change = target.change(view, vec![record]);
             actions.push(CommandAction::Audited(change.into()));
         }
         for action in actions {
@@ -108,7 +106,7 @@ impl DrainForecast {
                 directories.insert(ServiceDirectory::new(&own.namespace, &consumers));
             }
         }
-        let drained = Snapshot::of_directories(state, &directories);
+        let drained = View::of_directories(state, &directories);
         drained
             .services()
             .map(|one| (one.id.clone(), Arc::clone(one)))

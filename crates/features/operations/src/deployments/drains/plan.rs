@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orana_api::drains::StartDrain;
 use orana_api::{Message, message};
-use orana_catalog::{ServiceKind, Snapshot};
+use orana_catalog::{ServiceKind, View};
 use orana_core::Timestamp;
 use orana_core::registry::tree;
 use orana_state::{ServiceDirectory, drain};
@@ -92,13 +92,13 @@ impl DrainRejection {
 }
 
 pub(super) fn plan_drain(
-    snapshot: &Snapshot,
+    view: &View,
     target: &DrainTarget,
     forecast: &DrainForecast,
     request: &StartDrain,
     situation: DrainContext<'_>,
 ) -> Result<DrainRecord, DrainRejection> {
-    let instances = target.instances(snapshot);
+    let instances = target.instances(view);
     let may_drain_in_advance =
         (request.force || target.is_whole_site()) && !request.until_exit && !situation.is_limited;
     if instances.is_empty() && !may_drain_in_advance {
@@ -168,7 +168,7 @@ pub(super) fn plan_drain(
         directories.insert(service.id.directory().clone());
     }
     record.directories = Vec::from_iter(directories);
-    plan_wait(&mut record, snapshot, &situation);
+    plan_wait(&mut record, view, &situation);
     if let Some(manual_drain) = manual_drain {
         record.by = manual_drain.by;
         record.reason = manual_drain.reason;
@@ -180,7 +180,7 @@ pub(super) fn plan_drain(
 
 /// Adds the services that the address has just left, and decides whether an existing drain has to start over.
 #[expect(clippy::disallowed_methods, reason = "reads only whether a directory exists")]
-fn plan_wait(record: &mut DrainRecord, snapshot: &Snapshot, situation: &DrainContext<'_>) {
+fn plan_wait(record: &mut DrainRecord, view: &View, situation: &DrainContext<'_>) {
     let existing = situation.existing.clone().unwrap_or_default();
     let recent = situation.recent_directories.iter().chain(&existing.former_directories);
     record.former_directories = recent
@@ -209,7 +209,7 @@ fn plan_wait(record: &mut DrainRecord, snapshot: &Snapshot, situation: &DrainCon
             && !existing.deleted_directories.contains(directory)
             && existing.awaited_directories().any(|one| one == directory)
     };
-    let is_deleted = |directory: &ServiceDirectory| snapshot.state().directory_changed(directory).is_none();
+    let is_deleted = |directory: &ServiceDirectory| view.state().directory_changed(directory).is_none();
     let awaited = record.awaited_directories();
     record.deleted_directories = awaited
         .filter(|one| is_deleted(one) && !is_tracked(one))
@@ -232,14 +232,14 @@ fn plan_wait(record: &mut DrainRecord, snapshot: &Snapshot, situation: &DrainCon
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
         plan_after(None, address, flags)
     }
 
     fn plan_after(existing: Option<DrainRecord>, address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
-        let snapshot = snapshot_of(&[
+        let view = view_of(&[
             "dubbo://one:1/a.B?application=shop&timestamp=7",
             "dubbo://one:2/a.B?application=shop",
             "dubbo://two:1/a.C?application=cart",
@@ -263,8 +263,8 @@ mod tests {
             ..DrainContext::default()
         };
         let target = DrainTarget::parse_existing(address, None).unwrap();
-        let forecast = DrainForecast::new(&snapshot, vec![target.clone()], &BTreeSet::new());
-        plan_drain(&snapshot, &target, &forecast, &request, situation)
+        let forecast = DrainForecast::new(&view, vec![target.clone()], &BTreeSet::new());
+        plan_drain(&view, &target, &forecast, &request, situation)
     }
 
     #[test]

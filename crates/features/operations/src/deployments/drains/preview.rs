@@ -49,27 +49,27 @@ impl Operations {
         caller: &Caller,
         targets: Vec<DrainTarget>,
     ) -> ApiResult<DrainPreview> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let targets = Vec::from_iter(targets.iter().map(DrainTarget::unconfined));
         let is_visible = |service: &Service| may_read_details(service, caller);
         let mut vacant = Vec::new();
         let mut elsewhere = BTreeSet::new();
         for target in &targets {
-            let instances = target.instances(&snapshot);
+            let instances = target.instances(&view);
             if !target.is_whole_site() && !instances.iter().any(|(service, _)| is_visible(service)) {
                 vacant.push(target.address.to_string());
             }
-            elsewhere.extend(target.serves_elsewhere(&snapshot));
+            elsewhere.extend(target.serves_elsewhere(&view));
             // Each address reads all instances.
             tokio::task::yield_now().await;
         }
         let has_one_target = targets.len() == 1;
-        let mut forecast = self.drain_forecast(&snapshot, targets).await?;
+        let mut forecast = self.drain_forecast(&view, targets).await?;
         forecast.services.retain(|service| is_visible(service));
 
         let mut stranded = Vec::new();
         if has_one_target {
-            stranded = self.stranded_by_rules(&snapshot, &forecast).await?;
+            stranded = self.stranded_by_rules(&view, &forecast).await?;
         }
         let mut rows: Vec<DrainedService> = forecast.services.iter().map(|one| describe(one, &forecast)).collect();
         for row in rows.iter_mut().filter(|row| stranded.contains(&row.id)) {

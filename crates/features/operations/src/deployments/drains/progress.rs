@@ -7,7 +7,7 @@ use std::time::Duration;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{LinkRecord, ListAudience, Snapshot, Subscriber, SubscriberReport};
+use orana_catalog::{LinkRecord, ListAudience, Subscriber, SubscriberReport, View};
 use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
@@ -203,8 +203,8 @@ impl DrainTimes {
 }
 
 /// The application that a subscriber reports, or else the application of the consumer that shares its lease.
-fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
-    let services = snapshot
+fn application_of(view: &View, drain: &DrainRecord, subscriber: &Subscriber) -> Option<String> {
+    let services = view
         .services()
         .filter(|service| drain.awaited_directories().any(|one| one == service.id.directory()));
     let mut consumers = services.flat_map(|service| service.registered_consumers.iter());
@@ -221,10 +221,10 @@ fn application_of(snapshot: &Snapshot, drain: &DrainRecord, subscriber: &Subscri
 }
 
 /// The sites that take over the drained services that have no local provider left, sorted.
-fn sites_taking_over(snapshot: &Snapshot, drain: &DrainRecord) -> Vec<String> {
+fn sites_taking_over(view: &View, drain: &DrainRecord) -> Vec<String> {
     let directories = BTreeSet::from_iter(&drain.directories);
     let mut sites = BTreeSet::new();
-    for service in snapshot.services() {
+    for service in view.services() {
         let is_affected = directories.contains(service.id.directory())
             && service.instances.iter().any(|instance| instance.is_drained);
         if !is_affected {
@@ -268,7 +268,7 @@ impl Operations {
     ) -> ApiResult<DrainConsumers> {
         let mut missing = Vec::new();
         if !progress.behind.is_empty() {
-            let snapshot = self.catalog.unrestricted_view().await?;
+            let view = self.catalog.unrestricted_view().await?;
             missing.extend(
                 progress
                     .behind
@@ -277,7 +277,7 @@ impl Operations {
                     .map(|subscriber| MissingConsumer {
                         client: subscriber.address.ip().to_canonical().to_string(),
                         protocol: describe_protocol_kind(subscriber.protocol),
-                        application: application_of(&snapshot, drain, subscriber),
+                        application: application_of(&view, drain, subscriber),
                         site: None,
                     }),
             );
@@ -319,8 +319,8 @@ impl Operations {
         }
         let mut serves_elsewhere = Vec::new();
         if drain.namespace.is_some() || drain.owner.is_some() {
-            let snapshot = self.catalog.view(caller).await?;
-            serves_elsewhere = DrainTarget::of_record(drain).serves_elsewhere(&snapshot);
+            let view = self.catalog.view(caller).await?;
+            serves_elsewhere = DrainTarget::of_record(drain).serves_elsewhere(&view);
         }
         let state = progress.state;
         // A server without other members has no peer address.
@@ -371,9 +371,9 @@ impl Operations {
         if drain.processes.is_empty() {
             return Ok(None);
         }
-        let snapshot = self.catalog.unrestricted_view().await?;
+        let view = self.catalog.unrestricted_view().await?;
         let address = Address::parse(&drain.address);
-        let registrations = snapshot
+        let registrations = view
             .instances_at(&address)
             .filter(|(service, _)| drain.holds_for(service.id.directory()))
             .flat_map(|(_, instance)| &instance.registrations);
@@ -384,7 +384,7 @@ impl Operations {
         });
         let observation = AddressObservation {
             running: running.collect(),
-            revision: Zxid(snapshot.revision),
+            revision: Zxid(view.revision),
             last_deregistration: self.deregistrations.last_at(&address),
         };
         let mut observations = self.drains.0.lock();

@@ -34,17 +34,17 @@ impl Operations {
         let mut directories = BTreeSet::new();
         let mut provider_accounts = BTreeSet::new();
         // This comes first, so that an instance that leaves during the search is not missed.
-        let snapshot = self.catalog.unrestricted_view().await?;
-        for (service, instance) in target.instances(&snapshot) {
+        let view = self.catalog.unrestricted_view().await?;
+        for (service, instance) in target.instances(&view) {
             let directory = service.id.directory();
             if instance.is_remote() || !is_own_instance(caller, directory, instance.application()) {
                 continue;
             }
             directories.insert(directory.clone());
             let leases = instance.registrations.iter().filter_map(|one| one.lease);
-            provider_accounts.extend(leases.map(|lease| snapshot.state().lease_account(lease)));
+            provider_accounts.extend(leases.map(|lease| view.state().lease_account(lease)));
         }
-        drop(snapshot);
+        drop(view);
 
         for removal in self.recent_removals(target).await {
             let directory = ServiceDirectory::from_stored(&removal.namespace, &removal.directory);

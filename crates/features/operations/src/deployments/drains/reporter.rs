@@ -10,7 +10,7 @@ use orana_api::TimeSpan;
 use orana_api::client::ApiClient;
 use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
-use orana_catalog::{LinkRecord, ServiceId, Snapshot};
+use orana_catalog::{LinkRecord, ServiceId, View};
 use orana_core::Backoff;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
@@ -76,9 +76,9 @@ fn exposed_directories(state: &State, drained: Option<&BTreeSet<ServiceDirectory
 }
 
 /// The first services in these directories in which no instance is serving.
-fn services_without_provider(snapshot: &Snapshot, directories: &[&ServiceDirectory]) -> Vec<String> {
+fn services_without_provider(view: &View, directories: &[&ServiceDirectory]) -> Vec<String> {
     let mut unlisted: BTreeSet<&ServiceDirectory> = directories.iter().copied().collect();
-    let mut services: Vec<_> = snapshot.services().collect();
+    let mut services: Vec<_> = view.services().collect();
     services.retain(|service| unlisted.contains(service.id.directory()));
     let mut ids = Vec::new();
     for service in services {

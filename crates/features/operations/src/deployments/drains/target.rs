@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::message;
-use orana_catalog::{Instance, Service, Snapshot};
+use orana_catalog::{Instance, Service, View};
 use orana_core::NamespaceId;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
@@ -70,7 +70,7 @@ impl DrainTarget {
     /// account that may change only some services gets one that is confined to those that it has there now. It continues
     /// a confined drain that it may change, so that a deployment and an operator do not end up with two.
     #[expect(clippy::disallowed_methods, reason = "`is_writable` filters by caller")]
-    pub(super) fn confined_for(&self, snapshot: &Snapshot, caller: &Caller) -> DrainTarget {
+    pub(super) fn confined_for(&self, view: &View, caller: &Caller) -> DrainTarget {
         let mut target = self.unconfined();
         let writes_all_services = match &self.namespace {
             Some(namespace) => caller.may_write(namespace, "/"),
@@ -80,13 +80,13 @@ impl DrainTarget {
             return target;
         }
         let mut directories = BTreeSet::new();
-        for (service, instance) in target.instances(snapshot) {
+        for (service, instance) in target.instances(view) {
             if is_own_instance(caller, service.id.directory(), instance.application()) {
                 directories.insert(service.id.directory().clone());
             }
         }
         let address = self.address.to_string();
-        let continued = DrainRecord::unrestricted(snapshot.state())
+        let continued = DrainRecord::unrestricted(view.state())
             .drains
             .into_iter()
             .find(|drain| {
@@ -115,7 +115,7 @@ impl DrainTarget {
     }
 
     /// The change with the records that start or end this drain.
-    pub(super) fn change(&self, snapshot: &Snapshot, records: Vec<RecordWrite>) -> AuditedChange {
+    pub(super) fn change(&self, view: &View, records: Vec<RecordWrite>) -> AuditedChange {
         if self.is_whole_site() {
             // Without a scope, the state reads all directories.
             return record_change(records);
@@ -123,9 +123,9 @@ impl DrainTarget {
         let directories = match &self.confinement {
             Some(confinement) => confinement.directories.clone(),
             None => {
-                let with_instances = snapshot.instances_at(&self.address).map(|(service, _)| service);
+                let with_instances = view.instances_at(&self.address).map(|(service, _)| service);
                 // The state needs only the address of an entry, so it also drains entries that the catalog cannot read.
-                let with_ignored = snapshot.services().filter(|service| !service.ignored.is_empty());
+                let with_ignored = view.services().filter(|service| !service.ignored.is_empty());
                 let services = with_instances.chain(with_ignored);
                 services.map(|service| service.id.directory().clone()).collect()
             }
@@ -133,7 +133,7 @@ impl DrainTarget {
         AuditedChange {
             drain_scope: DrainScope {
                 directories,
-                searched: Some(Zxid(snapshot.revision)),
+                searched: Some(Zxid(view.revision)),
             },
             ..record_change(records)
         }
@@ -185,9 +185,9 @@ impl DrainTarget {
     }
 
     /// The providers that the drain covers, in the order of the services.
-    pub(super) fn instances<'s>(&'s self, snapshot: &'s Snapshot) -> Vec<(&'s Arc<Service>, &'s Instance)> {
+    pub(super) fn instances<'s>(&'s self, view: &'s View) -> Vec<(&'s Arc<Service>, &'s Instance)> {
         let mut found = Vec::new();
-        for service in snapshot.services().filter(|service| self.includes(service)) {
+        for service in view.services().filter(|service| self.includes(service)) {
             let covered = service.instances.iter().filter(|instance| self.covers(instance));
             found.extend(covered.map(|instance| (service, instance)));
         }
@@ -195,9 +195,9 @@ impl DrainTarget {
     }
 
     /// The other namespaces in which the address is serving. Sorted.
-    pub(super) fn serves_elsewhere(&self, snapshot: &Snapshot) -> Vec<String> {
+    pub(super) fn serves_elsewhere(&self, view: &View) -> Vec<String> {
         let mut namespaces = Vec::new();
-        for (service, instance) in snapshot.instances_at(&self.address) {
+        for (service, instance) in view.instances_at(&self.address) {
             if !self.includes(service) && instance.is_serving() {
                 namespaces.push(service.id.namespace.to_string());
             }

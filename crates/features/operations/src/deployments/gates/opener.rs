@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, Snapshot};
+use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, View};
 use orana_core::Timestamp;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -28,7 +28,7 @@ const READINESS_GROUP: &str = "/readiness";
 const MAX_PROBES_PER_OWNER: usize = 1_000;
 const MAX_WRITES_PER_ROUND: usize = 1_000;
 
-/// An instance on hold in a snapshot.
+/// An instance on hold in a view.
 pub(super) struct Held<'s> {
     pub(super) service: &'s Service,
     pub(super) instance: &'s Instance,
@@ -61,10 +61,10 @@ struct Round {
 }
 
 #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-pub(super) fn held_in(snapshot: &Snapshot) -> Vec<Held<'_>> {
-    let directories = BTreeSet::from_iter(snapshot.state().holds().into_iter().map(|(directory, ..)| directory));
+pub(super) fn held_in(view: &View) -> Vec<Held<'_>> {
+    let directories = BTreeSet::from_iter(view.state().holds().into_iter().map(|(directory, ..)| directory));
     let mut held = Vec::new();
-    for service in snapshot
+    for service in view
         .services()
         .filter(|service| directories.contains(service.id.directory()))
     {
@@ -120,21 +120,21 @@ pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Optio
 }
 
 #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
-fn plan_round(snapshot: &Snapshot, now: Timestamp) -> Round {
+fn plan_round(view: &View, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
         service,
         instance,
         hold,
-    } in held_in(snapshot)
+    } in held_in(view)
     {
         let stored = StoredHold {
             directory: service.id.directory().clone(),
             instance: instance.key(),
             hold: hold.clone(),
-            account: snapshot.state().account_of_leases(instance.primary().lease),
+            account: view.state().account_of_leases(instance.primary().lease),
         };
-        let policy = hold.policy(snapshot.state());
+        let policy = hold.policy(view.state());
         if has_ended(hold, policy.as_ref(), now) {
             round.decided.push((stored, Verdict::Release));
             continue;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::gates::{GetReadiness, Readiness};
-use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, Snapshot};
+use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, View};
 use orana_member::wall_time;
 use orana_state::AccountId;
 use orana_transport::ApiResult;
@@ -21,19 +21,14 @@ const MAX_REASONS: usize = 10;
 impl Operations {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
     #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
-    async fn failing_probes(
-        &self,
-        caller: &Caller,
-        snapshot: &Snapshot,
-        found: &[(&Arc<Service>, &Instance)],
-    ) -> Vec<String> {
+    async fn failing_probes(&self, caller: &Caller, view: &View, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
         let mut probes = BTreeMap::new();
         for (service, instance) in found {
             let is_interface = service.kind == ServiceKind::Interface;
             let application = if is_interface { &**instance.application() } else { "" };
             if probes.len() < MAX_REASONS
                 && !instance.is_persistent()
-                && let Some((_, policy)) = snapshot.state().gate_policy(service.id.directory(), application)
+                && let Some((_, policy)) = view.state().gate_policy(service.id.directory(), application)
                 && let Some(probe) = readiness_probe(instance, &policy)
             {
                 probes.insert(probe, &service.id);
@@ -58,8 +53,8 @@ impl Operations {
     /// Tells whether the instances at an address are serving, and how many of their consumers have a list with them.
     pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> ApiResult<Readiness> {
         let address = parse_address("address", &request.address)?;
-        let snapshot = self.catalog.view(caller).await?;
-        let mut found = Vec::from_iter(snapshot.instances_at(&address));
+        let view = self.catalog.view(caller).await?;
+        let mut found = Vec::from_iter(view.instances_at(&address));
         found.retain(|(service, instance)| {
             let is_wanted = request
                 .namespace
@@ -71,7 +66,7 @@ impl Operations {
         let reasons =
             not_serving.map(|(service, instance)| format!("{}: {}", service.id, instance.health(wall_time())));
         let mut readiness = Readiness {
-            revision: snapshot.revision,
+            revision: view.revision,
             instances: found.len(),
             not_serving: reasons.take(MAX_REASONS).collect(),
             consumers: 0,
@@ -81,13 +76,13 @@ impl Operations {
             unresponsive_members: Vec::new(),
         };
         if readiness.not_serving.is_empty() {
-            readiness.not_serving = self.failing_probes(caller, &snapshot, &found).await;
+            readiness.not_serving = self.failing_probes(caller, &view, &found).await;
         }
         if found.is_empty() || !readiness.not_serving.is_empty() {
             return Ok(readiness);
         }
 
-        let needed = request.revision.unwrap_or(i64::MAX).min(snapshot.revision);
+        let needed = request.revision.unwrap_or(i64::MAX).min(view.revision);
         let directories = Vec::from_iter(found.iter().map(|(service, _)| service.id.directory().clone()));
         let report = self.catalog.subscribers(&directories, needed).await;
         let mut is_notified = BTreeMap::new();

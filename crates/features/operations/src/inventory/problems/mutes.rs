@@ -212,13 +212,13 @@ impl Operations {
         {
             return Ok(());
         }
-        let snapshot = self.catalog.unrestricted_view().await?;
+        let view = self.catalog.unrestricted_view().await?;
         self.blocking(move |operations| {
-            for stored in snapshot.state().records(Area::Mutes, &[]) {
+            for stored in view.state().records(Area::Mutes, &[]) {
                 let has_ended = match MuteRecord::from_bytes(&[stored.name], stored.data).map(|record| record.end) {
                     Ok(MuteEnd::At(until)) => until <= now,
                     Ok(MuteEnd::ReturnOf(id)) => {
-                        let services = ServiceRef::new(&id, &None, &None).find_all(&snapshot);
+                        let services = ServiceRef::new(&id, &None, &None).find_all(&view);
                         match services.iter().find(|service| service.id.to_string() == id) {
                             // Otherwise, a mapping to another team's application would reveal whether that runs.
                             Some(service) => proven_providers(service).next().is_some(),

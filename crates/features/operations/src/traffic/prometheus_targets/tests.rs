@@ -5,7 +5,7 @@ use orana_core::Timestamp;
 use serde_json::{Value, json};
 
 use super::{ReadableServices, nacos, processes};
-use crate::fixture::{FixtureNode, snapshot_of_nodes};
+use crate::fixture::{FixtureNode, view_of_nodes};
 
 fn url(text: &str) -> FixtureNode {
     FixtureNode::of_url(text)
@@ -25,7 +25,7 @@ fn instance(application: &str, host: &str, port: u16, metadata: Value) -> Fixtur
 
 fn registry(nodes: impl IntoIterator<Item = FixtureNode>) -> ReadableServices {
     ReadableServices {
-        services: snapshot_of_nodes(nodes).services().cloned().collect(),
+        services: view_of_nodes(nodes).services().cloned().collect(),
         overrides_acls: false,
         now: Timestamp::MAX,
     }

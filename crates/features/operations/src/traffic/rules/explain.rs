@@ -121,10 +121,10 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
 impl Operations {
     /// Returns the provider and rule URLs of a Dubbo interface.
     pub async fn service_urls(self: &Arc<Self>, caller: &Caller, request: GetServiceUrls) -> ApiResult<ServiceUrls> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service = find_service(&snapshot, caller, wanted)?;
-        let book = self.rule_index(&snapshot).await?;
+        let service = find_service(&view, caller, wanted)?;
+        let book = self.rule_index(&view).await?;
         if !caller.overrides_acls() && book.has_protected_rule_urls(&service) {
             let id = &service.id;
             let reason = format!("a ZooKeeper ACL protects the rules of `{id}`; only administrators see them");
@@ -145,17 +145,17 @@ impl Operations {
 
     /// Shows the providers that a consumer reaches, and why.
     pub async fn explain_call(self: &Arc<Self>, caller: &Caller, request: ExplainCall) -> ApiResult<CallExplanation> {
-        let snapshot = self.catalog.view(caller).await?;
+        let view = self.catalog.view(caller).await?;
         let service = find_service(
-            &snapshot,
+            &view,
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let book = self.rule_index(&snapshot).await?;
+        let book = self.rule_index(&view).await?;
         let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
             return Err(not_a_dubbo_interface());
         };
-        let sites = self.service_sites(caller, &snapshot, &service).await?;
+        let sites = self.service_sites(caller, &view, &service).await?;
         let consumer = find_consumer(&routed, request.consumer.as_deref());
         let rules = book.texts(&service.id.namespace);
         let registry = routed.registry(&rules);
@@ -169,7 +169,7 @@ impl Operations {
             consumer: consumer.name,
             method: method.to_owned(),
             providers: routed.providers.len(),
-            revision: snapshot.revision,
+            revision: view.revision,
         };
         let clauses = ServiceClauses::read(&book, &service.id.namespace, &routed);
         let mut described = describe(explanation, call, &clauses);

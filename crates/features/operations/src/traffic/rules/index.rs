@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use ahash::RandomState;
 use orana_api::configs::RuleState;
-use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, Snapshot, StartPhase};
+use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, StartPhase, View};
 use orana_core::{NamespaceId, ServiceUrl, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
@@ -42,7 +42,7 @@ struct RuleDocuments {
     corrupt: Vec<CorruptRecord>,
 }
 
-/// The documents of the latest request, with their [`Snapshot::config_changes`].
+/// The documents of the latest request, with their [`View::config_changes`].
 #[derive(Default)]
 pub(crate) struct RuleCache(Mutex<Option<(u64, Arc<RuleDocuments>)>>);
 
@@ -272,9 +272,9 @@ impl RuleIndex {
 
 impl Operations {
     #[expect(clippy::disallowed_methods, reason = "a shared cache, which `find_rules` filters")]
-    pub(crate) async fn rule_index(self: &Arc<Self>, snapshot: &Snapshot) -> ApiResult<Arc<RuleIndex>> {
-        let state = snapshot.state().clone();
-        let config_changes = snapshot.config_changes;
+    pub(crate) async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
+        let state = view.state().clone();
+        let config_changes = view.config_changes;
         self.blocking(move |operations| Ok(Arc::new(operations.rules.index(state, config_changes))))
             .await
     }

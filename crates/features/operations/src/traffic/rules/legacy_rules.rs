@@ -177,15 +177,15 @@ mod tests {
     use orana_core::NamespaceId;
 
     use super::*;
-    use crate::fixture::snapshot_of;
+    use crate::fixture::view_of;
 
     #[test]
     fn a_rule_is_copied_only_for_consumers_before_dubbo_27() {
         let text = "configs:\n- addresses: [a, b]\n  parameters: {timeout: 5}\n- enabled: false\n";
         let id = ConfigId::of_rule(&NamespaceId::public(), "a.B::.configurators").unwrap();
         for (version, expected) in [("dubbo=2.0.2", 2), ("dubbo=2.0.2&release=2.7.23", 0)] {
-            let snapshot = snapshot_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
-            assert_eq!(update_copies(snapshot.state(), &id, text).len(), expected, "{version}");
+            let view = view_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
+            assert_eq!(update_copies(view.state(), &id, text).len(), expected, "{version}");
         }
     }
 }

@@ -8,7 +8,7 @@ use orana_access::Caller;
 use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
-use orana_catalog::{Snapshot, application_directory};
+use orana_catalog::{View, application_directory};
 use orana_core::{Secret, Timestamp};
 use orana_member::wall_time;
 use orana_state::InstanceEvent;
@@ -74,9 +74,9 @@ fn to_query(request: &GetSeries, by: GroupBy, now: Timestamp) -> ApiResult<Serie
 }
 
 /// Checks the caller's scopes, and names the service as the reports do.
-fn authorize(query: &mut SeriesQuery, snapshot: &Snapshot, caller: &Caller) -> ApiResult<()> {
+fn authorize(query: &mut SeriesQuery, view: &View, caller: &Caller) -> ApiResult<()> {
     if let Some(id) = &query.service
-        && let Ok(service) = find_service(snapshot, caller, ServiceRef::new(id, &query.namespace, &None))
+        && let Ok(service) = find_service(view, caller, ServiceRef::new(id, &query.namespace, &None))
     {
         query.service = Some(service.id.short_name().into_owned());
         query.namespace = Some(service.id.namespace.to_string());
@@ -98,8 +98,8 @@ impl Operations {
     pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> ApiResult<Series> {
         let now = wall_time();
         let mut query = to_query(&request, GroupBy::Nothing, now)?;
-        let snapshot = self.catalog.view(caller).await?;
-        authorize(&mut query, &snapshot, caller)?;
+        let view = self.catalog.view(caller).await?;
+        authorize(&mut query, &view, caller)?;
         let prometheus = self.prometheus_for(request.source);
         let (_, points) = self
             .read_points(&query, prometheus)
@@ -112,7 +112,7 @@ impl Operations {
         if !points.is_empty() {
             marks.extend(self.release_marks(caller, &query).await);
         }
-        marks.extend(self.change_marks(snapshot, caller, &query).await?);
+        marks.extend(self.change_marks(view, caller, &query).await?);
         let marks: BTreeMap<u32, SeriesMark> = marks
             .into_iter()
             .map(|mark| (minute_of(mark.at) / query.step, mark))
@@ -224,7 +224,7 @@ impl Operations {
     #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     async fn change_marks(
         self: &Arc<Self>,
-        snapshot: Snapshot,
+        view: View,
         caller: &Caller,
         query: &SeriesQuery,
     ) -> ApiResult<Vec<SeriesMark>> {
@@ -235,11 +235,11 @@ impl Operations {
             limit: MAX_CHANGE_MARKS,
             ..AuditQuery::default()
         };
-        let scope = ChartScope::new(query, services_in(&snapshot, query.namespace.as_deref()));
+        let scope = ChartScope::new(query, services_in(&view, query.namespace.as_deref()));
         let caller = caller.clone();
         self.blocking(move |_| {
             let entries = period
-                .search(snapshot.state(), &caller, |entry| scope.includes(entry))
+                .search(view.state(), &caller, |entry| scope.includes(entry))
                 .into_iter();
             Ok(entries
                 .map(|entry| SeriesMark {

@@ -156,11 +156,11 @@ impl Operations {
         if points.is_empty() {
             return Vec::new();
         }
-        let Ok(snapshot) = self.catalog.view(caller).await else {
+        let Ok(view) = self.catalog.view(caller).await else {
             return Vec::new();
         };
         let mut failing = Vec::new();
-        for service in services_in(&snapshot, namespace) {
+        for service in services_in(&view, namespace) {
             let prefix = format!("{} {} ", service.id.namespace, service.id.short_name());
             for (name, steps) in points.range(prefix.clone()..) {
                 let Some(method) = name.strip_prefix(&prefix) else {

@@ -67,9 +67,9 @@ impl ReportNamespaces {
         {
             return Some(index);
         }
-        let snapshot = catalog.unrestricted_view().await.ok()?;
+        let view = catalog.unrestricted_view().await.ok()?;
         let mut services: HashMap<String, Vec<Arc<Service>>> = HashMap::new();
-        for service in snapshot.services().filter(|service| service.id.key().is_some()) {
+        for service in view.services().filter(|service| service.id.key().is_some()) {
             services
                 .entry(service.id.short_name().into_owned())
                 .or_default()
@@ -77,7 +77,7 @@ impl ReportNamespaces {
         }
         let index = Arc::new(ServiceIndex {
             built_at: Instant::now(),
-            revision: snapshot.revision,
+            revision: view.revision,
             services,
         });
         *self.0.lock() = Some(index.clone());

@@ -5,7 +5,7 @@ use orana_state::site::{CopyWrite, SITE_KEY, SiteCopy, SitePolicy};
 use orana_state::{AclEntry, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp};
 
 use super::*;
-use crate::fixture::{FixtureNode, snapshot_of, snapshot_of_nodes};
+use crate::fixture::{FixtureNode, view_of, view_of_nodes};
 use crate::operations::record_change;
 
 const LOCAL: &str = "dubbo://east:1/a.B?version=1";
@@ -17,7 +17,7 @@ struct FollowingSite {
 }
 
 impl FollowingSite {
-    fn new(local: Snapshot) -> FollowingSite {
+    fn new(local: View) -> FollowingSite {
         let mut site = FollowingSite {
             state: local.state().clone(),
             link: LeaseId(0),
@@ -73,7 +73,7 @@ impl FollowingSite {
     fn evaluations(&self, address: &str, is_responding: bool) -> Vec<String> {
         let target = DrainTarget::parse_existing(address, None).unwrap();
         let answering = BTreeSet::from_iter(is_responding.then(|| "west".to_owned()));
-        let forecast = DrainForecast::new(&Snapshot::of_state(self.state.clone()), vec![target], &answering);
+        let forecast = DrainForecast::new(&View::of_state(self.state.clone()), vec![target], &answering);
         let decision = |service: &Arc<Service>| {
             if forecast.empties(service) {
                 "refused".to_owned()
@@ -99,7 +99,7 @@ fn a_site_takes_over_only_with_a_usable_copy_of_that_very_service() {
         ("dubbo://west:1/a.B?version=1&enabled=false", fallback, true, "refused"),
         ("dubbo://west:1/a.B?version=1&weight=0", fallback, true, "refused"),
     ] {
-        let local = snapshot_of(&[LOCAL]);
+        let local = view_of(&[LOCAL]);
         let id = local.services().next().unwrap().id.clone();
         let mut site = FollowingSite::new(local);
         site.copy_provider(remote);
@@ -113,7 +113,7 @@ fn a_site_takes_over_only_with_a_usable_copy_of_that_very_service() {
 
 #[test]
 fn no_site_is_needed_while_a_local_instance_stays() {
-    let mut site = FollowingSite::new(snapshot_of(&[LOCAL, "dubbo://east:2/a.B?version=1"]));
+    let mut site = FollowingSite::new(view_of(&[LOCAL, "dubbo://east:2/a.B?version=1"]));
     site.copy_provider(REMOTE);
     assert_eq!(site.evaluations("east:1", true), [""]);
     assert_eq!(site.evaluations("east:1", false), [""]);
@@ -124,7 +124,7 @@ fn no_site_is_needed_while_a_local_instance_stays() {
 fn an_instance_that_is_not_serving_does_not_allow_draining_the_last_one_that_is() {
     for restriction in ["weight=0", "enabled=false"] {
         let other = format!("dubbo://east:2/a.B?version=1&{restriction}");
-        let site = FollowingSite::new(snapshot_of(&[LOCAL, other.as_str()]));
+        let site = FollowingSite::new(view_of(&[LOCAL, other.as_str()]));
         assert_eq!(site.evaluations("east:1", true), ["refused"], "{restriction}");
         assert_eq!(site.evaluations("east:2", true), [""], "{restriction}");
     }
@@ -134,7 +134,7 @@ fn an_instance_that_is_not_serving_does_not_allow_draining_the_last_one_that_is(
 fn the_last_provider_is_protected_as_long_as_dubbo_calls_it() {
     for (restriction, expected) in [("weight=0", "refused"), ("enabled=false", "")] {
         let url = format!("{LOCAL}&{restriction}");
-        let site = FollowingSite::new(snapshot_of(&[url.as_str()]));
+        let site = FollowingSite::new(view_of(&[url.as_str()]));
         for address in ["east:1", "*"] {
             assert_eq!(site.evaluations(address, true), [expected], "{restriction} {address}");
         }
@@ -143,7 +143,7 @@ fn the_last_provider_is_protected_as_long_as_dubbo_calls_it() {
 
 #[test]
 fn a_copy_that_is_drained_here_takes_nothing_over() {
-    let mut site = FollowingSite::new(snapshot_of(&[LOCAL]));
+    let mut site = FollowingSite::new(view_of(&[LOCAL]));
     site.copy_provider(REMOTE);
     site.write(RecordWrite::new(Area::Drains, &["west"], Some(Vec::new())));
     assert_eq!(site.evaluations("east:1", true), ["refused"]);
@@ -151,7 +151,7 @@ fn a_copy_that_is_drained_here_takes_nothing_over() {
 
 #[test]
 fn the_last_copy_is_a_last_instance_but_no_part_of_the_site() {
-    let mut site = FollowingSite::new(snapshot_of(&[]));
+    let mut site = FollowingSite::new(view_of(&[]));
     site.copy_provider(REMOTE);
     assert_eq!(site.evaluations("west:1", true), ["refused"]);
     assert!(site.evaluations("*", true).is_empty());
@@ -175,7 +175,7 @@ fn site_with_application() -> FollowingSite {
             "id": "east:1", "name": "shop", "metadata": {"dubbo.metadata.revision": "1"},
         },
     });
-    FollowingSite::new(snapshot_of_nodes([
+    FollowingSite::new(view_of_nodes([
         node("/services/shop/east:1", &instance.to_string()),
         node("/dubbo/mapping/a.B", "shop"),
         node("/dubbo/metadata/shop/1", &document("a.B")),
@@ -200,7 +200,7 @@ fn an_application_is_taken_over_with_its_kind_and_its_interfaces() {
 
 #[test]
 fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
-    let mut site = FollowingSite::new(snapshot_of_nodes([FixtureNode {
+    let mut site = FollowingSite::new(view_of_nodes([FixtureNode {
         path: "/dubbo/a.B/providers/dubbo%3A%2F%2Feast%3A1%2Fa.B%3Fx%3D%9d%b".to_owned(),
         data: None,
     }]));
@@ -209,7 +209,7 @@ fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
     assert_eq!(listed(&site.state), 0);
 
     let end = RecordWrite::new(Area::Drains, &["east"], None);
-    let change = super::super::end_of_drain(&Snapshot::of_state(site.state.clone()), "east", end);
+    let change = super::super::end_of_drain(&View::of_state(site.state.clone()), "east", end);
     site.apply(CommandAction::Audited(change.into()));
     assert_eq!(listed(&site.state), 1);
 }

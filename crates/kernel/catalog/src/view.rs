@@ -1,5 +1,5 @@
 //! A view of all services at one moment. A service is rebuilt only if one of its listings has changed, so the cost of a
-//! snapshot depends on the changes since the previous one.
+//! view depends on the changes since the previous one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -10,10 +10,11 @@ use orana_core::{Category, NamespaceId, ServiceSelector};
 use orana_member::simulation::{self, Bug};
 use orana_state::{Address, ServiceDirectory, State};
 
-use super::consumers::{any_interface_directory, is_redundant};
-use super::sources::{ListingsByDirectory, ServiceSources, mapped_directories};
-use super::table::ServiceTable;
-use super::{Service, ServiceId, application_directory, interface_of, sibling};
+use super::{Service, ServiceId, application_directory};
+use crate::service::{
+    ListingsByDirectory, ServiceSources, ServiceTable, any_interface_directory, interface_of, is_redundant,
+    mapped_directories, sibling,
+};
 use crate::{
     Access, CanaryChange, Catalog, CatalogError, Config, ConfigId, HistoryEntry, Instance, Listing, check_permissions,
 };
@@ -23,7 +24,7 @@ use crate::{
 /// A handler gets it from [`Catalog::view`], and then finds only the services and configs that its caller may read, so it
 /// has no filter to forget. A decision that depends on the data of others has to ask for [`Catalog::unrestricted_view`].
 #[derive(Clone)]
-pub struct Snapshot {
+pub struct View {
     /// The services contain all changes up to this command.
     pub revision: i64,
     /// The [`Catalog::config_change_count`] of the state.
@@ -34,7 +35,7 @@ pub struct Snapshot {
     viewer: Option<Caller>,
 }
 
-/// The services of the previous snapshot, and what they were built from.
+/// The services of the previous view, and what they were built from.
 #[derive(Default)]
 pub(crate) struct ServiceCache {
     /// The listings that belong to services.
@@ -57,19 +58,19 @@ impl Catalog {
     ///
     /// # Errors
     /// If the server stops.
-    pub async fn view(self: &Arc<Self>, caller: &Caller) -> Result<Snapshot, CatalogError> {
+    pub async fn view(self: &Arc<Self>, caller: &Caller) -> Result<View, CatalogError> {
         if caller.sees_everything() || simulation::has_bug(Bug::UnfilteredView) {
             return self.unrestricted_view().await;
         }
         let caller = caller.clone();
         self.blocking(move |catalog| {
             let mut cache = catalog.services.lock();
-            let snapshot = catalog.update_services(&mut cache);
+            let view = catalog.update_services(&mut cache);
             let sees = |namespace: &str, path: &str| caller.sees(namespace, path);
-            Snapshot {
-                table: cache.table_without_hidden_applications(&snapshot.state, sees),
+            View {
+                table: cache.table_without_hidden_applications(&view.state, sees),
                 viewer: Some(caller),
-                ..snapshot
+                ..view
             }
         })
         .await
@@ -79,16 +80,16 @@ impl Catalog {
     ///
     /// # Errors
     /// If the server stops.
-    pub async fn unrestricted_view(self: &Arc<Self>) -> Result<Snapshot, CatalogError> {
+    pub async fn unrestricted_view(self: &Arc<Self>) -> Result<View, CatalogError> {
         self.blocking(Catalog::unrestricted_view_blocking).await
     }
 
     /// As [`Catalog::unrestricted_view`]. Blocks.
-    pub fn unrestricted_view_blocking(&self) -> Snapshot {
+    pub fn unrestricted_view_blocking(&self) -> View {
         self.update_services(&mut self.services.lock())
     }
 
-    fn update_services(&self, cache: &mut ServiceCache) -> Snapshot {
+    fn update_services(&self, cache: &mut ServiceCache) -> View {
         let revision = self.revision();
         let changes = match self.index.take_changed() {
             Some(directories) => {
@@ -102,30 +103,30 @@ impl Catalog {
         };
         let (state, config_changes) = self.state_with_config_count();
         cache.apply(&state, changes);
-        cache.snapshot(state, revision, config_changes)
+        cache.view(state, revision, config_changes)
     }
 }
 
-impl Snapshot {
-    /// The snapshot of a state without a catalog, for tests and tools.
-    pub fn of_state(state: State) -> Snapshot {
+impl View {
+    /// The view of a state without a catalog, for tests and tools.
+    pub fn of_state(state: State) -> View {
         let directories = BTreeSet::from_iter(crate::index::service_directories(&state));
-        Snapshot::of_directories(state, &directories)
+        View::of_directories(state, &directories)
     }
 
-    /// As [`Snapshot::of_state`], with only the services in these directories. An interface has the consumers and
+    /// As [`View::of_state`], with only the services in these directories. An interface has the consumers and
     /// the mapped providers of those directories that are among them.
-    pub fn of_directories(state: State, directories: &BTreeSet<ServiceDirectory>) -> Snapshot {
+    pub fn of_directories(state: State, directories: &BTreeSet<ServiceDirectory>) -> View {
         let read = |directory| Arc::new(Listing::read(&state, directory, None));
         let listings: Vec<_> = directories.iter().map(read).collect();
         let mut cache = ServiceCache::default();
         cache.apply(&state, cache.changes_to(listings));
         let revision = state.zxid().0;
-        cache.snapshot(state, revision, 0)
+        cache.view(state, revision, 0)
     }
 
     /// The state, which is not older than the services. It is not filtered: use it for the details of something that this
-    /// snapshot has returned or checked, and for records that check their own visibility. Clippy rejects a call from an
+    /// view has returned or checked, and for records that check their own visibility. Clippy rejects a call from an
     /// operation that does not say which.
     pub fn state(&self) -> &State {
         &self.state
@@ -237,7 +238,7 @@ impl Snapshot {
     /// The versions of a config, as in [`crate::history`].
     ///
     /// # Errors
-    /// As for [`Snapshot::config`].
+    /// As for [`View::config`].
     pub fn history(&self, id: &ConfigId) -> Result<Vec<HistoryEntry>, CatalogError> {
         Ok(crate::history(self.state_for(id)?, id)?)
     }
@@ -245,7 +246,7 @@ impl Snapshot {
     /// The changes to a config's canary releases, as in [`crate::canary_history`].
     ///
     /// # Errors
-    /// As for [`Snapshot::config`].
+    /// As for [`View::config`].
     pub fn canary_history(&self, id: &ConfigId) -> Result<Vec<CanaryChange>, CatalogError> {
         Ok(crate::canary_history(self.state_for(id)?, id)?)
     }
@@ -264,8 +265,8 @@ impl Snapshot {
 }
 
 impl ServiceCache {
-    fn snapshot(&self, state: State, revision: i64, config_changes: u64) -> Snapshot {
-        Snapshot {
+    fn view(&self, state: State, revision: i64, config_changes: u64) -> View {
+        View {
             state,
             viewer: None,
             revision,
@@ -416,7 +417,7 @@ mod tests {
 
     /// Each service as `ID PROVIDERS/SERVING/CONSUMERS`.
     fn summary(fixture: &Fixture) -> Vec<String> {
-        let snapshot = Snapshot::of_state(fixture.state.clone());
+        let view = View::of_state(fixture.state.clone());
         let describe = |service: &Arc<Service>| {
             let consumers = service.consumers(&[]).len();
             format!(
@@ -426,7 +427,7 @@ mod tests {
                 service.serving
             )
         };
-        snapshot.services().map(describe).collect()
+        view.services().map(describe).collect()
     }
 
     #[test]
@@ -442,7 +443,7 @@ mod tests {
                 let of_one = |one: &Arc<Service>| (one.id.clone(), one.provider_count(), one.called_by.clone());
                 Vec::from_iter(services.iter().map(of_one))
             };
-            let from_scratch = Snapshot::of_state(fixture.state.clone());
+            let from_scratch = View::of_state(fixture.state.clone());
             assert_eq!(facts(&cache.table.sorted), facts(&from_scratch.table.sorted));
             assert_eq!(cache.table.counts, from_scratch.service_counts());
             let is_new = |service: &&Arc<Service>| !before.iter().any(|old| Arc::ptr_eq(old, service));
