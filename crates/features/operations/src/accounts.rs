@@ -20,6 +20,7 @@ use orana_api::accounts::{
 use orana_api::message;
 use orana_core::Secret;
 use orana_core::audit::{AuditEvent, AuditedAccount};
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
@@ -28,7 +29,6 @@ use orana_transport::{ApiError, ApiResult};
 use self::bindings::{BindingChange, describe_bindings, describe_role};
 use crate::Operations;
 use crate::operations::record_change;
-use crate::search_words::SearchWords;
 
 const MIN_PASSWORD_CHARS: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1024;

@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, AuditResult, ChangeList, ListAudit, ListChanges};
-use orana_catalog::ConfigId;
+use orana_catalog::{ConfigId, configs_of};
 use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, RoutingChange, RoutingChangeKind};
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Permission, State, Zxid, path};
@@ -17,7 +18,6 @@ use orana_transport::ApiResult;
 use crate::Operations;
 use crate::configs::ChangedLines;
 use crate::limits::wait_for_turn;
-use crate::search_words::SearchWords;
 
 /// After this time, a search no longer looks at the changed lines.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_secs(3);
@@ -55,11 +55,6 @@ pub(crate) struct AuditQuery {
 
 pub(crate) fn unless_empty(text: &str) -> Option<String> {
     (!text.is_empty()).then(|| text.to_owned())
-}
-
-/// The configurations that a change has written.
-pub(crate) fn configs_of(entry: &AuditEntry) -> impl Iterator<Item = ConfigId> {
-    entry.configs.iter().filter_map(|path| ConfigId::of_path(path))
 }
 
 /// Whether Dubbo applications write this by themselves. The write of an operator is never routine.

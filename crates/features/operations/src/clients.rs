@@ -26,10 +26,10 @@ use std::time::Instant;
 use orana_access::Caller;
 use orana_api::clients::{ClientList, ListClients};
 use orana_catalog::{ClientScope, View};
+use orana_kernel::search_words::SearchWords;
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::search_words::SearchWords;
 
 pub(crate) use self::near_match::is_config_of;
 pub(crate) use self::survey::{ClientSurvey, RevisionClock, SurveyCache};

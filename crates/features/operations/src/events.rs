@@ -1,13 +1,9 @@
 //! The event log: when and why instances came, changed and went. Each member keeps its own, and a request joins
 //! them.
 
-mod blocks;
 mod deliveries;
 mod member_log;
-mod order;
 mod recent_log;
-mod retention;
-mod store;
 mod timeline;
 
 use std::sync::Arc;
@@ -16,26 +12,18 @@ use orana_access::Caller;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
 use orana_api::{Side, TextList};
 use orana_core::percent;
+use orana_kernel::events::{EventQuery, StoredEvent, join_entries};
+use orana_kernel::fair_share::truncate_fairly;
 use orana_member::wall_time;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::fair_share::truncate_fairly;
 
 pub(crate) use deliveries::{DeliveriesQuery, DeliveryLog};
 pub(crate) use member_log::{MemberEventsQuery, MemberLog, Standing};
-pub(crate) use store::{EventLog, EventQuery, StoredEvent, numbered_files};
 pub(crate) use timeline::type_of_change;
-
-/// The events after which an instance is no longer in any list.
-pub(crate) const REMOVALS: [InstanceEvent; 4] = [
-    InstanceEvent::Removed,
-    InstanceEvent::Closed,
-    InstanceEvent::Expired,
-    InstanceEvent::Hidden,
-];
 
 /// Whether an instance went without a deregistration. A client that closes its own session or lease has not crashed.
 pub(crate) fn is_crash(entry: &EventEntry) -> bool {
@@ -170,7 +158,7 @@ impl Operations {
             let state = self.member.clone_state();
             entries.retain(|entry| !is_protected(&state, &entry.namespace, &entry.directory));
         }
-        let mut entries = order::join_entries(entries);
+        let mut entries = join_entries(entries);
         if is_shared {
             truncate_fairly(&mut entries, limit, StoredEvent::charge);
         } else {
@@ -187,6 +175,8 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
+    use orana_kernel::events::StoredEvent;
+
     use super::*;
 
     #[test]

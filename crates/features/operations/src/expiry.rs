@@ -108,7 +108,7 @@ impl Operations {
         for drain in drains {
             if let Some(reason) = self.drain_end_reason(drain, now).await? {
                 let removal = DrainRecord::removal(&drain.id()).expecting(drain.changed);
-                let mut change = end_of_drain(&self.catalog.unrestricted_view().await?, &drain.id(), removal);
+                let mut change = end_of_drain(&*self.catalog.unrestricted_view().await?, &drain.id(), removal);
                 let event = AuditEvent::DrainEnded(drain_id(&drain.id()));
                 change.note = Some(AuditNote::new(event, Some(reason)));
                 // A rejection means that an operator has just changed or ended the drain.

@@ -10,7 +10,6 @@ mod applications;
 mod health_cache;
 mod instance_details;
 mod instances;
-mod lookup;
 mod namespaces;
 mod overview;
 mod problem_report;
@@ -24,12 +23,11 @@ mod traffic;
 mod trends;
 mod urgency;
 
-pub(crate) use addresses::{parse_address, runs_at};
+use orana_kernel::lookup::parse_address;
+
 pub(crate) use health_cache::HealthCache;
-pub(crate) use instances::{owner_of, provider_at, reject_remote, setting_change};
-pub(crate) use lookup::{ServiceRef, find_service, may_read_details, services_in};
-pub(crate) use namespaces::{check_label, check_not_stray};
+pub(crate) use instances::{reject_remote, setting_change};
+pub(crate) use namespaces::check_not_stray;
 pub use problem_report::{ServiceGauges, ServiceMetrics};
-pub(crate) use processes::{describe_health, describe_protocol_kind};
 pub(crate) use service_health::EvaluationCache;
 pub(crate) use trends::TrendHistory;

@@ -12,6 +12,7 @@ use orana_api::change_subject::{ChangeSubject, NamespacePart};
 use orana_catalog::{ConfigId, Service, View, application_directory};
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId};
+use orana_kernel::lookup::{ServiceRef, may_read_details};
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
 use orana_state::{
     AccountId, Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, Zxid, is_service_directory, path,
@@ -19,7 +20,6 @@ use orana_state::{
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::inventory::{ServiceRef, may_read_details};
 
 const SLOTS: usize = 1 << 15;
 /// Operators write these records, and any page can show them. Accounts are not among them, because the use of a

@@ -6,12 +6,13 @@ use std::time::Instant;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
 use orana_catalog::{ClientScope, describe_member_role, describe_state_check};
+use orana_kernel::events::EventQuery;
 use orana_member::{MemberQuery, MemberSummary, QueryEncoding, wall_time};
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::events::{DeliveriesQuery, EventQuery, MemberEventsQuery};
+use crate::events::{DeliveriesQuery, MemberEventsQuery};
 use crate::metric_history::HistoryQuery;
 use crate::sites::{FollowersQuery, LinkStatusQuery};
 use crate::traffic::SeriesQuery;

@@ -11,16 +11,16 @@ use orana_api::overview::{
     SelfCheck,
 };
 use orana_api::{Message, message};
-use orana_catalog::View;
+use orana_catalog::{View, configs_of, describe_protocol_kind};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::lookup::services_in;
 use orana_member::wall_time;
 use orana_state::State;
 use orana_transport::ApiResult;
 use orana_wire::zookeeper::data::session_password;
 
-use crate::audit::{AuditQuery, configs_of};
-use crate::inventory::{describe_protocol_kind, services_in};
+use crate::audit::AuditQuery;
 use crate::{ClientPort, Operations};
 
 const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::{Operations, ServiceGauges, ServiceMetrics};
 use axum::Extension;
 use axum::extract::State;
 use axum::http::header;
@@ -12,6 +11,8 @@ use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_api::overview::OpenProblemKind;
 use orana_transport::ApiError;
+
+use crate::{Operations, ServiceGauges, ServiceMetrics};
 
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 

@@ -11,14 +11,14 @@ use orana_api::tree::{
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ClientScope, ConfigId, View, read_tree_node, tree_data};
 use orana_core::percent;
+use orana_kernel::masking::sees_node_secrets;
+use orana_kernel::search_words::SearchWords;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use crate::Operations;
 use crate::clients::{ClientTable, KnownClient};
-use crate::masking::sees_node_secrets;
-use crate::search_words::SearchWords;
 
 const MAX_LISTED_WATCHERS: usize = 50;
 

@@ -1,9 +1,13 @@
 //! Translates the kernel's types into those of the HTTP API, so that all routes use the same words for them.
 
-use orana_api::cluster;
+use orana_access::ProtocolKind;
+use orana_api::processes::InstanceState;
 use orana_api::status::ProvisionalChanges;
+use orana_api::{Protocol, cluster};
 use orana_member::membership::MemberRole;
 use orana_member::{MemberHandle, StateCheck, wall_time};
+
+use crate::instance::Health;
 
 /// The role of a member in answers of the API.
 pub fn describe_member_role(role: MemberRole) -> cluster::MemberRole {
@@ -34,4 +38,27 @@ pub fn describe_provisional(member: &MemberHandle) -> Option<ProvisionalChanges>
         others_may_lead: status.others_may_lead,
         merging: status.is_merging,
     })
+}
+
+/// The protocol of a connection in answers of the API.
+pub fn describe_protocol_kind(protocol: ProtocolKind) -> Protocol {
+    match protocol {
+        ProtocolKind::ZooKeeper => Protocol::ZooKeeper,
+        ProtocolKind::Nacos => Protocol::Nacos,
+        ProtocolKind::Eureka => Protocol::Eureka,
+        ProtocolKind::Dubbo => Protocol::Dubbo,
+        ProtocolKind::Http => Protocol::Http,
+    }
+}
+
+/// The state of an instance in answers of the API.
+pub fn describe_health(health: &Health) -> InstanceState {
+    match health {
+        Health::Up => InstanceState::Up,
+        Health::Starting(_) => InstanceState::Starting,
+        Health::Suspect | Health::Disconnected | Health::Hidden => InstanceState::Suspect,
+        Health::Unhealthy(_) => InstanceState::Unhealthy,
+        Health::Disabled(_) => InstanceState::Disabled,
+        Health::Drained => InstanceState::Drained,
+    }
 }

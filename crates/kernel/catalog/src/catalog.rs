@@ -14,8 +14,8 @@ use crate::deregistration::WithdrawalHistory;
 use crate::feed::ChangeFeed;
 use crate::health_check::ProbeSlots;
 use crate::index::{DirectoryIndex, ListCache};
+use crate::service::ServiceCache;
 use crate::subscriber::{ListReads, SubscriberSource};
-use crate::view::ServiceCache;
 use crate::{CatalogError, Listing};
 
 /// Maximum number of attempts of a write if other clients change the same record.

@@ -31,7 +31,9 @@ mod site_link;
 mod subscriber;
 mod view;
 
-pub use api_terms::{describe_member_role, describe_provisional, describe_state_check};
+pub use api_terms::{
+    describe_health, describe_member_role, describe_protocol_kind, describe_provisional, describe_state_check,
+};
 pub use catalog::{Author, Catalog, CatalogConfig};
 pub use config::{
     Access, AttributePatch, Audience, CanaryChange, CanaryRelease, Config, ConfigAttributes, ConfigClient, ConfigId,
@@ -66,4 +68,4 @@ pub use subscriber::{
     ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberIndex,
     SubscriberReport, SubscriberSource,
 };
-pub use view::View;
+pub use view::{Exception, FeatureRecord, Records, UnrestrictedView, View, configs_of};

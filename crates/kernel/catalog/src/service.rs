@@ -1,5 +1,6 @@
 //! A service as operators see it: its providers, whichever protocol and directory has them, and its consumers.
 
+mod cache;
 mod clusters;
 mod consumers;
 mod id;
@@ -19,6 +20,7 @@ use orana_state::{ServiceDirectory, path};
 
 use crate::{IgnoredEntry, Instance, Subscriber};
 
+pub(crate) use cache::ServiceCache;
 pub use clusters::{cluster_of_zone, is_cluster_name, selects_cluster};
 pub use consumers::ConsumerGroup;
 pub(crate) use consumers::{any_interface_directory, is_redundant};

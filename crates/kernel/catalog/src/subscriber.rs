@@ -18,7 +18,7 @@ use orana_member::{MemberAnswer, MemberQuery};
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
-use self::clients::{ClientCollector, ClientScope};
+use self::clients::{ClientCollector, ClientsQuery};
 use crate::{Catalog, ConfigId, Instance, ListReader, ServiceId};
 
 pub use self::index::SubscriberIndex;
@@ -412,7 +412,7 @@ impl Catalog {
             Ok(configs.iter().map(|config| catalog.own_listeners(config)).collect())
         });
         self.member
-            .answer(self, |catalog, scope: ClientScope| Ok(catalog.own_clients(&scope)));
+            .answer(self, |catalog, ClientsQuery(scope)| Ok(catalog.own_clients(&scope)));
     }
 
     fn report_subscribers(&self, query: SubscribersQuery) -> Result<MemberSubscribers, CallError> {

@@ -6,6 +6,7 @@ use orana_access::{AccountKind, Caller, Group, normalize_group};
 use orana_api::message;
 use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup, UserGroup, UserGroupList};
 use orana_core::audit::{AuditEvent, AuditedAccount};
+use orana_kernel::search_words::SearchWords;
 use orana_state::RecordWrite;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult};
@@ -13,7 +14,6 @@ use orana_transport::{ApiError, ApiResult};
 use super::audited;
 use super::bindings::{BindingChange, describe_bindings};
 use crate::Operations;
-use crate::search_words::SearchWords;
 
 fn describe_group(group: &Group) -> UserGroup {
     UserGroup {

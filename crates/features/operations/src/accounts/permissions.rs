@@ -7,11 +7,11 @@ use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permi
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, View};
 use orana_core::NamespaceId;
+use orana_kernel::lookup::ServiceRef;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::bindings::{describe_binding, describe_role};
 use crate::Operations;
-use crate::inventory::ServiceRef;
 
 fn needed_role(permission: Permission) -> Role {
     match permission {

@@ -8,6 +8,7 @@ use orana_access::Caller;
 use orana_api::clients::{ClientDetails, ClientUse, GetClient, ProcessConnection, UseKind, UseState};
 use orana_api::message;
 use orana_catalog::DEFAULT_GROUP;
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::Address;
 use orana_transport::{ApiError, ApiResult, shorten};
@@ -19,7 +20,6 @@ use super::survey::ClientSurvey;
 use crate::Operations;
 use crate::audit::{self, AuditQuery};
 use crate::inventory::problems::complete_problems;
-use crate::search_words::SearchWords;
 
 const MAX_COMPARED_SIBLINGS: usize = 100;
 const MAX_REJECTIONS: usize = 10;

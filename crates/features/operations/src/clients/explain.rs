@@ -11,6 +11,7 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::{Message, Protocol, message};
 use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, View};
 use orana_core::NamespaceId;
+use orana_kernel::lookup::{ServiceRef, may_read_details};
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
 
@@ -18,7 +19,6 @@ use super::details::unknown_client;
 use super::near_match::{NameIndex, RequestedName, TYPO_SEARCH_TIME};
 use super::survey::{ClientSurvey, add_configs, may_have_moved};
 use crate::Operations;
-use crate::inventory::{ServiceRef, may_read_details};
 
 const MAX_REQUESTS: usize = 50;
 const MAX_NAME_BYTES: usize = 1_024;

@@ -10,12 +10,12 @@ use orana_api::clients::{ClientUse, UseKind, UseState};
 use orana_catalog::{ConfigId, Service, ServiceId, SubscriptionTarget, View};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
+use orana_kernel::masking::sees_config_secrets;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
 
 use super::clusters::ServingClusters;
 use super::near_match::RequestedName;
-use crate::masking::sees_config_secrets;
 use crate::tree::permissions;
 
 /// One subject, shared by all clients of a member that follow it.

@@ -11,6 +11,9 @@ use orana_access::Caller;
 use orana_api::diagnosis::NearMatch;
 use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, View};
 use orana_core::Timestamp;
+use orana_kernel::events::{EventQuery, REMOVALS};
+use orana_kernel::fair_share::{Charge, take_turns};
+use orana_kernel::reuse::reuse_time;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
 use orana_transport::ApiResult;
@@ -21,10 +24,7 @@ use super::subjects::is_read_by_dubbo;
 use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
 use crate::Operations;
-use crate::events::{self, EventQuery};
-use crate::fair_share::{Charge, take_turns};
 use crate::limits::wait_for_turn;
-use crate::reuse::reuse_time;
 
 /// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
 pub(super) const STALE_AFTER: Duration = Duration::from_mins(1);
@@ -305,7 +305,7 @@ impl Operations {
         }
         let query = EventQuery {
             subjects: wanted.values().map(|name| name.name().to_owned()).collect(),
-            events: events::REMOVALS.into(),
+            events: REMOVALS.into(),
             limit: MAX_SEARCHED_DEPARTURES,
             limit_of_a_share: Some(MAX_SEARCHED_DEPARTURES),
             ..EventQuery::default()

@@ -14,8 +14,12 @@ use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{
     ClientLabel, ClientReport, DeliveryReceipt, Instance, MemberClients, Registration, Service, ServiceId, View,
+    describe_protocol_kind,
 };
 use orana_core::Timestamp;
+use orana_kernel::lookup::may_read_details;
+use orana_kernel::masking::mask_reason;
+use orana_kernel::search_words::SearchWords;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AccountId, Address, ClientProtocol, LeaseId};
 
@@ -24,9 +28,6 @@ use super::processes::ConnectionFacts;
 use super::subjects::{NameLookup, ResolvedSubject, SubjectResolver, service_use};
 use super::survey::STALE_AFTER;
 use super::unresolved::ProcessRequests;
-use crate::inventory::{describe_protocol_kind, may_read_details};
-use crate::masking::mask_reason;
-use crate::search_words::SearchWords;
 use crate::traffic::is_monitor_interface;
 
 /// The clients that the caller may see.

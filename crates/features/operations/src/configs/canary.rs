@@ -17,10 +17,11 @@ use orana_api::configs::{
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
     Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience,
-    Version, View,
+    Version, View, describe_protocol_kind,
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
+use orana_kernel::masking::{check_masks, mask_reason, sees_config_secrets};
 use orana_state::State;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult};
@@ -31,8 +32,6 @@ use super::validation;
 use super::versions::{describe_current, etag, text_of};
 use crate::Operations;
 use crate::audit::unless_empty;
-use crate::inventory::describe_protocol_kind;
-use crate::masking::{check_masks, mask_reason, sees_config_secrets};
 
 const MAX_ADDRESSES: usize = 1_000;
 const MAX_LABEL_BYTES: usize = 256;

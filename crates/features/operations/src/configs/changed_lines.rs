@@ -8,11 +8,11 @@ use orana_api::MASK;
 use orana_api::changes::ValueChange;
 use orana_api::rules::RuleChange;
 use orana_catalog::{ConfigId, CorruptRecord, recorded_writes_at};
+use orana_kernel::masking::mask_text;
 use orana_state::State;
 use orana_state::audit::AuditEntry;
 
 use super::versions::text_of;
-use crate::masking::mask_text;
 use crate::traffic::rules::clauses;
 
 const MAX_SHOWN_BYTES: usize = 80;

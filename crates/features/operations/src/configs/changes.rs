@@ -7,9 +7,10 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, View, recorded_writes};
+use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, View, configs_of, recorded_writes};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Timestamp};
+use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
@@ -20,7 +21,6 @@ use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::undo::{find_change, plan_undo, unknown_change};
 use super::versions::editable_text;
 use crate::expiry::Timer;
-use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
 use crate::traffic::rules::{RuleIndex, plan_rule_template};
 use crate::{Operations, audit};
 
@@ -157,7 +157,7 @@ impl RuleTemplateScope {
 /// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
 /// name a configuration outside its scopes.
 fn check_change_permissions(view: &View, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
-    for config in audit::configs_of(entry) {
+    for config in configs_of(entry) {
         if !view.shows_config(&config) {
             return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
         }

@@ -9,6 +9,8 @@ use orana_api::configs::{
     ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts,
 };
 use orana_catalog::{Config, ConfigId, Version};
+use orana_kernel::masking::{mask_text, sees_config_secrets};
+use orana_kernel::search_words::SearchWords;
 use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
@@ -17,8 +19,6 @@ use super::config_table::{ConfigRow, ConfigTable};
 use super::drafts::has_draft;
 use super::versions::summarize_config;
 use crate::Operations;
-use crate::masking::{mask_text, sees_config_secrets};
-use crate::search_words::SearchWords;
 
 /// After this time, a search looks at names only.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_millis(200);

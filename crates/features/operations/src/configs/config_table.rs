@@ -8,11 +8,11 @@ use orana_access::Caller;
 use orana_api::configs::ConfigAttributes;
 use orana_catalog::{Config, ConfigId, latest_attributes};
 use orana_core::Timestamp;
+use orana_kernel::paging::SortKey;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
 
 use super::versions::{describe_attributes, describe_current};
-use crate::paging::SortKey;
 
 /// At this number of namespaces, the cache starts again.
 const MAX_TABLES: usize = 64;
@@ -120,7 +120,7 @@ impl ConfigTableCache {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{FixtureNode, view_of_nodes};
+    use orana_kernel::fixture::{FixtureNode, view_of_nodes};
 
     fn state_with(data_ids: &[&str]) -> State {
         let node = |data_id: &&str| FixtureNode {

@@ -12,6 +12,7 @@ use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, Tex
 use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
+use orana_kernel::masking::sees_config_secrets;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
@@ -19,7 +20,6 @@ use super::rollouts::rollout_state;
 use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
 use super::{canary, validation};
 use crate::Operations;
-use crate::masking::sees_config_secrets;
 
 pub(super) const MAX_DELETIONS: usize = 1_000;
 

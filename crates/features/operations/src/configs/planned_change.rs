@@ -13,6 +13,8 @@ use orana_catalog::{
     Version, View,
 };
 use orana_core::audit::AuditEvent;
+use orana_kernel::lookup::services_in;
+use orana_kernel::masking::{check_masks, sees_config_secrets};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
@@ -23,8 +25,7 @@ use super::validation;
 use super::versions::{content_size, etag, text_of, unified_diff};
 use crate::Operations;
 use crate::expiry::Timer;
-use crate::inventory::{check_not_stray, services_in};
-use crate::masking::{check_masks, sees_config_secrets};
+use crate::inventory::check_not_stray;
 use crate::traffic::hidden_application_caution;
 use crate::traffic::rules::{DRY_RUN_TIME, RuleComparison, clauses, governs, legacy_rules, unknown_methods};
 

@@ -26,6 +26,7 @@ use orana_api::rollouts::{
 };
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history};
+use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
@@ -33,7 +34,6 @@ use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
 use self::transition::Transition;
 use super::versions::{text_of, unified_diff};
 use crate::Operations;
-use crate::masking::{mask_text, sees_config_secrets};
 
 pub(super) use self::record::rollout_state;
 pub(crate) use self::record::stopped_rollouts;

@@ -14,6 +14,7 @@ use orana_catalog::{
     Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change,
 };
 use orana_core::audit::AuditEvent;
+use orana_kernel::masking::{mask_content, mask_text, sees_config_secrets};
 use orana_state::{State, Zxid};
 use orana_transport::{ApiError, ApiResult};
 
@@ -23,7 +24,6 @@ use super::editing::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use crate::Operations;
 use crate::audit::unless_empty;
-use crate::masking::{mask_content, mask_text, sees_config_secrets};
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";

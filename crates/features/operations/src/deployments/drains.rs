@@ -31,6 +31,7 @@ use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan, message};
 use orana_catalog::View;
 use orana_core::audit::{AuditEvent, DrainId};
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
@@ -39,7 +40,6 @@ use orana_transport::{ApiError, ApiResult};
 
 use crate::Operations;
 use crate::operations::record_change;
-use crate::search_words::SearchWords;
 use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME};
 use forecast::DrainForecast;
 use plan::{DrainContext, DrainRejection, plan_drain};

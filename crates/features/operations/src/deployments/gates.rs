@@ -16,6 +16,8 @@ use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId, ServiceKey, percent};
+use orana_kernel::health_endpoint::EndpointOverrides;
+use orana_kernel::lookup::{ServiceRef, may_read_details};
 use orana_state::audit::AuditNote;
 use orana_state::gate::{GatePolicy, GateProbe, HoldReason, WHOLE_NAMESPACE};
 use orana_state::{Area, Record, ServiceDirectory, path};
@@ -23,8 +25,6 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::ServiceName;
 
 use crate::Operations;
-use crate::health_endpoint::EndpointOverrides;
-use crate::inventory::{ServiceRef, may_read_details};
 
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_WAIT: Duration = Duration::from_mins(5);

@@ -13,14 +13,13 @@ use orana_catalog::{
     ServiceKind, View,
 };
 use orana_core::audit::AuditEvent;
+use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, owner_of, parse_address, provider_at};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use crate::Operations;
-use crate::inventory::{
-    ServiceRef, find_service, may_read_details, owner_of, parse_address, provider_at, reject_remote, setting_change,
-};
+use crate::inventory::{reject_remote, setting_change};
 
 /// The limits of Nacos.
 const MAX_SERVICE_BYTES: usize = 512;

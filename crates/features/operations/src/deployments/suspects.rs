@@ -8,14 +8,14 @@ use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspe
 use orana_catalog::{Health, Service, health};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
+use orana_kernel::search_words::SearchWords;
 use orana_member::MemberError;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
-use crate::search_words::SearchWords;
 
 struct SuspectRegistration {
     lease: LeaseId,

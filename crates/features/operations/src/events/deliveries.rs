@@ -12,14 +12,14 @@ use std::time::{Duration, Instant};
 use orana_api::timeline::Delivery;
 use orana_catalog::{Catalog, ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
 use orana_core::NamespaceId;
+use orana_kernel::events::service_id;
+use orana_kernel::fair_share::{Charge, QueueShares, take_turns, truncate_fairly};
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberHandle, MemberQuery, QueryEncoding};
 use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
 use serde::{Deserialize, Serialize};
 
 use super::recent_log::RecentLog;
-use super::store::service_id;
-use crate::fair_share::{Charge, QueueShares, take_turns, truncate_fairly};
 
 const MAX_RECORDS: usize = 5_000;
 /// Of the changes between two rounds.

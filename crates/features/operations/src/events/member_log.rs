@@ -4,12 +4,12 @@ use std::path::Path;
 
 use orana_api::timeline::{MemberEvent, MemberEventKind};
 use orana_core::Timestamp;
+use orana_kernel::fair_share::Charge;
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberQuery, QueryEncoding};
 use serde::{Deserialize, Serialize};
 
 use super::recent_log::RecentLog;
-use crate::fair_share::Charge;
 
 const MAX_EVENTS: usize = 200;
 

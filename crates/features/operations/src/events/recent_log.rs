@@ -4,11 +4,10 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::PathBuf;
 
+use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_member::panic_policy::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use crate::fair_share::{Charge, truncate_fairly};
 
 /// The file is not flushed, so a power failure can lose its end.
 pub(super) struct RecentLog<T> {

@@ -9,7 +9,10 @@ use orana_api::Side;
 use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::problems::ProblemSeverity;
 use orana_api::timeline::{Delivery, EventType, GetTimeline, MemberEvent, MemberEventKind, Timeline, TimelineEvent};
+use orana_catalog::configs_of;
 use orana_core::audit::{AuditCategory, AuditEvent};
+use orana_kernel::events::EventQuery;
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::{InstanceEvent, State};
@@ -17,11 +20,10 @@ use orana_transport::ApiResult;
 
 use super::deliveries::{DeliveriesQuery, DeliveryRecord};
 use super::member_log::MemberEventsQuery;
-use super::{EventQuery, describe, is_crash, is_protected};
+use super::{describe, is_crash, is_protected};
 use crate::Operations;
-use crate::audit::{self, AuditQuery, configs_of};
+use crate::audit::{self, AuditQuery};
 use crate::limits::wait_for_turn;
-use crate::search_words::SearchWords;
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
 const TROUBLE_EVENTS: [InstanceEvent; 6] = [

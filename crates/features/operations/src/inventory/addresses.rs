@@ -5,46 +5,13 @@ use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
-use orana_api::{Side, message};
-use orana_catalog::{Instance, Service};
+use orana_kernel::lookup::{may_read_details, parse_address, registrations_at, services_in};
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
-use orana_state::Address;
-use orana_transport::{ApiError, ApiResult};
+use orana_transport::ApiResult;
 
 use super::processes::describe_process;
-use super::{may_read_details, services_in};
 use crate::Operations;
-use crate::search_words::SearchWords;
-
-/// `HOST` or `HOST:PORT`. The port of a host alone is 0.
-pub(crate) fn parse_address(field: &str, text: &str) -> ApiResult<Address<'static>> {
-    text.trim().parse().map_err(|_| {
-        let cause = message!(InvalidAddress, "expected `HOST` or `HOST:PORT`");
-        ApiError::invalid(field, cause)
-    })
-}
-
-/// The registered providers and consumers of a service at an address.
-pub(super) fn registrations_at<'s>(
-    service: &'s Service,
-    address: &Address<'_>,
-) -> impl Iterator<Item = (Side, &'s Instance)> {
-    let providers = service.instances.iter().map(|instance| (Side::Provider, instance));
-    let consumers = service
-        .registered_consumers
-        .iter()
-        .map(|instance| (Side::Consumer, instance));
-    providers
-        .chain(consumers)
-        .filter(|(_, instance)| address.covers(&instance.address))
-}
-
-/// Whether a provider or consumer of the service is at an address, also one that has registered only its
-/// application.
-pub(crate) fn runs_at(service: &Service, address: &Address<'_>) -> bool {
-    let mut processes = service.providers().chain(service.registered_consumers.iter());
-    processes.any(|instance| address.covers(&instance.address))
-}
 
 impl Operations {
     /// Shows all registrations of a host or a process, and its drains.
@@ -94,7 +61,7 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
-    use super::parse_address;
+    use orana_kernel::lookup::parse_address;
 
     #[test]
     fn an_address_is_a_host_with_or_without_a_port() {

@@ -12,14 +12,14 @@ use orana_api::applications::{
 };
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
+use orana_kernel::lookup::{may_read_details, services_in};
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
-use super::{may_read_details, services_in};
 use crate::Operations;
-use crate::search_words::SearchWords;
 use crate::traffic::{CallRates, CallTotals, GroupBy};
 
 /// An application in one namespace.
@@ -328,7 +328,7 @@ impl Operations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     #[test]
     fn each_process_counts_once_whichever_services_it_has() {

@@ -11,13 +11,13 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_catalog::{Service, ServiceId};
+use orana_kernel::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
 use orana_member::panic_policy::Mutex;
 use orana_transport::ApiResult;
 use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
 use crate::traffic::rules::{RuleIndex, RuleRevisions};
 
 /// The health of further services is computed for each request.
@@ -131,14 +131,14 @@ impl Operations {
 mod tests {
     use std::time::Duration;
 
-    use orana_catalog::View;
+    use orana_catalog::UnrestrictedView;
+    use orana_kernel::fixture::{FixtureNode, view_of_nodes};
 
     use super::*;
-    use crate::fixture::{FixtureNode, view_of_nodes};
 
     const SERVICES: usize = 1_000;
 
-    fn registry(rules: &[&str]) -> View {
+    fn registry(rules: &[&str]) -> UnrestrictedView {
         let providers = (0..SERVICES).map(|number| FixtureNode::of_url(&format!("dubbo://h:1/a.S{number}")));
         let rules = rules.iter().map(|key| FixtureNode {
             path: format!("/dubbo/config/dubbo/{key}"),

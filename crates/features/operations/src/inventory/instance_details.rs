@@ -6,8 +6,10 @@ use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
-use orana_api::{Side, services as api};
+use orana_api::{MASK, Side, services as api};
 use orana_catalog::{DisabledCause, Health, Instance, ListAudience, Service, ServiceKind, StartPhase, UnhealthyCause};
+use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
+use orana_kernel::masking::{is_secret_entry, sees_service_secrets};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::gate::HoldReason;
@@ -15,11 +17,9 @@ use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 use orana_state::status::InstanceFacts;
 use orana_transport::ApiResult;
 
-use super::instances::{owner_of, provider_at};
+use super::parse_address;
 use super::processes::{describe_process, parameters};
-use super::{ServiceRef, find_service, parse_address};
 use crate::Operations;
-use crate::masking::{MASK, is_secret_entry, sees_service_secrets};
 
 /// The status of an instance with its setting, but without drains and rules.
 struct OwnStatus {

@@ -11,19 +11,20 @@ use orana_api::services::{
     ParameterDifference, ServiceInstanceList,
 };
 use orana_api::{Side, TextList, message};
-use orana_catalog::{Instance, Service, ServiceId, SettingChange};
+use orana_catalog::{Instance, Service, SettingChange};
 use orana_core::Timestamp;
+use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
+use orana_kernel::masking::sees_service_secrets;
+use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
 use orana_transport::{ApiError, ApiResult, shorten};
 
+use super::parse_address;
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
-use super::{ServiceRef, find_service, parse_address};
 use crate::Operations;
-use crate::masking::sees_service_secrets;
-use crate::search_words::SearchWords;
 use crate::traffic::{CallRates, GroupBy};
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
@@ -49,18 +50,6 @@ fn describe(
     }
 }
 
-pub(crate) fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> ApiResult<&'s Instance> {
-    let provider = service.providers().find(|provider| provider.address == *address);
-    provider.ok_or_else(|| {
-        ApiError::not_found(message!(
-            NoSuchInstance,
-            "`{address}` does not provide `{service}`",
-            address = address,
-            service = service.id
-        ))
-    })
-}
-
 /// Only its own site can change or remove an instance.
 pub(crate) fn reject_remote(provider: &Instance) -> ApiResult<()> {
     let Some(site) = provider.site() else {
@@ -72,19 +61,6 @@ pub(crate) fn reject_remote(provider: &Instance) -> ApiResult<()> {
         address = provider.address,
         site = site
     )))
-}
-
-/// The service that has the registration of a provider. One that Dubbo 3 maps to an interface is an instance of
-/// its application.
-pub(crate) fn owner_of(service: &Service, provider: &Instance) -> ServiceId {
-    if service.instances.iter().any(|own| own.address == provider.address) {
-        return service.id.clone();
-    }
-    ServiceId::new(
-        &service.id.namespace,
-        orana_catalog::DEFAULT_GROUP,
-        provider.application(),
-    )
 }
 
 fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Comparison {

@@ -17,55 +17,13 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{CatalogError, ConfigId, Namespace, NamespaceLabel, Service, View};
 use orana_core::NamespaceId;
+use orana_kernel::namespaces::{check_label, name_of, unknown_namespace};
 use orana_state::{Area, State, drain};
-use orana_transport::{ApiError, ApiResult, parse_namespace, shorten};
+use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
 use crate::Operations;
-
-fn unknown_namespace(id: &str) -> ApiError {
-    ApiError::not_found(message!(
-        UnknownNamespace,
-        "there is no namespace `{namespace}`",
-        namespace = shorten(&id)
-    ))
-}
-
-/// A name must tell its namespace from the others, because commands accept names and ids alike.
-pub(crate) fn check_label(id: &str, label: &NamespaceLabel, all: &[Namespace]) -> ApiResult<()> {
-    for (field, text, limit) in [
-        ("name", &label.name, NamespaceLabel::MAX_NAME_CHARS),
-        ("description", &label.description, NamespaceLabel::MAX_DESCRIPTION_CHARS),
-    ] {
-        if text.chars().count() > limit || text.contains(char::is_control) {
-            let reason = message!(
-                NamespaceLabel,
-                "expected one line of at most {limit} characters",
-                limit = limit
-            );
-            return Err(ApiError::invalid(field, reason));
-        }
-    }
-    let present_name = all.iter().find(|namespace| namespace.id == id).map(name_of);
-    let name = if label.name.is_empty() { id } else { &label.name };
-    let is_taken = |other: &Namespace| other.id != id && (other.id == name || name_of(other) == name);
-    if present_name != Some(name) && all.iter().any(is_taken) {
-        return Err(ApiError::conflict(message!(
-            NamespaceNameTaken,
-            "another namespace is called `{name}`",
-            name = name
-        )));
-    }
-    Ok(())
-}
-
-fn name_of(namespace: &Namespace) -> &str {
-    match &namespace.label {
-        Some(label) if !label.name.is_empty() => &label.name,
-        _ => &namespace.id,
-    }
-}
 
 /// The number of drains that hold only in this namespace.
 fn count_drains(state: &State, id: &str) -> usize {
@@ -315,6 +273,8 @@ impl Operations {
 
 #[cfg(test)]
 mod tests {
+    use orana_kernel::namespaces::check_label;
+
     use super::*;
 
     #[test]

@@ -10,6 +10,9 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_catalog::View;
 use orana_core::Timestamp;
+use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
+use orana_kernel::fair_share::{Charge, truncate_each, truncate_fairly};
+use orana_kernel::lookup::{may_read_details, services_in};
 use orana_member::wall_time;
 use orana_state::{AccountId, InstanceEvent, State};
 use orana_transport::ApiResult;
@@ -20,14 +23,11 @@ use super::problems::{
     complete_problems, crashed_service_ids, find_problems, is_of_application, join_losses, provider_account,
 };
 use super::service_health::ServiceHealth;
-use super::{may_read_details, services_in};
-use crate::Operations;
 use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
 use crate::configs::{find_rules, open_canary_releases, stopped_rollouts};
 use crate::deployments::DrainRecord;
-use crate::events::{self, EventQuery, StoredEvent};
-use crate::fair_share::{Charge, truncate_each, truncate_fairly};
+use crate::{Operations, events};
 
 /// The events after which an instance is not serving.
 const DEPARTURES: [InstanceEvent; 8] = [
@@ -306,7 +306,7 @@ impl Operations {
         }
         let query = EventQuery {
             subjects: names.into_iter().collect(),
-            events: events::REMOVALS.into(),
+            events: REMOVALS.into(),
             from: losses.last().map(|oldest| oldest.at),
             limit: MAX_LOSSES,
             limit_of_a_share: Some(MAX_LOSSES_OF_A_SHARE),

@@ -21,13 +21,13 @@ use orana_api::timeline::MemberEvent;
 use orana_api::{Message, Side, message};
 use orana_catalog::{CorruptRecord, DisabledCause, Health, Instance, Service, ServiceId, UnhealthyCause};
 use orana_core::Timestamp;
+use orana_kernel::fair_share::truncate_each;
 use orana_state::audit::AuditEntry;
 use orana_state::{Address, State};
 use ring::digest;
 
 use self::losses::{Crashes, member_hint, of_reconnects};
 use super::service_health::ServiceHealth;
-use crate::fair_share::truncate_each;
 use crate::traffic::statistics::jumps::ErrorJump;
 
 pub(crate) use self::accounts::ProblemAccounts;
@@ -538,8 +538,8 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 mod tests {
 
     use super::*;
-    use crate::fixture::view_of;
     use crate::traffic::rules::dry_run::RuleEvaluation;
+    use orana_kernel::fixture::view_of;
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {

@@ -2,24 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use orana_access::ProtocolKind;
 use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
-use orana_api::{Protocol, Side};
-use orana_catalog::{DisabledCause, Health, Instance, Service};
+use orana_api::{MASK, Protocol, Side};
+use orana_catalog::{DisabledCause, Health, Instance, Service, describe_health, describe_protocol_kind};
 use orana_core::Timestamp;
+use orana_kernel::masking::is_secret_entry;
 use orana_state::ClientProtocol;
-
-use crate::masking::{MASK, is_secret_entry};
-
-pub(crate) fn describe_protocol_kind(protocol: ProtocolKind) -> Protocol {
-    match protocol {
-        ProtocolKind::ZooKeeper => Protocol::ZooKeeper,
-        ProtocolKind::Nacos => Protocol::Nacos,
-        ProtocolKind::Eureka => Protocol::Eureka,
-        ProtocolKind::Dubbo => Protocol::Dubbo,
-        ProtocolKind::Http => Protocol::Http,
-    }
-}
 
 pub(super) fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
     match protocol {
@@ -29,17 +17,6 @@ pub(super) fn describe_protocol(protocol: Option<ClientProtocol>) -> Protocol {
         Some(ClientProtocol::Http) => Protocol::Http,
         Some(ClientProtocol::Import) => Protocol::Import,
         Some(ClientProtocol::Site) => Protocol::Site,
-    }
-}
-
-pub(crate) fn describe_health(health: &Health) -> InstanceState {
-    match health {
-        Health::Up => InstanceState::Up,
-        Health::Starting(_) => InstanceState::Starting,
-        Health::Suspect | Health::Disconnected | Health::Hidden => InstanceState::Suspect,
-        Health::Unhealthy(_) => InstanceState::Unhealthy,
-        Health::Disabled(_) => InstanceState::Disabled,
-        Health::Drained => InstanceState::Drained,
     }
 }
 

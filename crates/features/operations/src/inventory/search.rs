@@ -9,18 +9,18 @@ use orana_access::Caller;
 use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service};
+use orana_core::is_secret_name;
+use orana_kernel::events::{EventQuery, REMOVALS};
+use orana_kernel::lookup::{has_words, may_read_details, registrations_at, services_in};
+use orana_kernel::masking::mask_text;
+use orana_kernel::search_words::SearchWords;
 use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
-use super::addresses::registrations_at;
-use super::lookup::has_words;
-use super::{may_read_details, parse_address, services_in};
-use crate::Operations;
+use super::parse_address;
 use crate::configs::find_rules;
-use crate::events::{self, EventQuery};
-use crate::masking::{is_secret_name, mask_text};
-use crate::search_words::SearchWords;
 use crate::traffic::test_calls;
+use crate::{Operations, events};
 
 const MAX_HITS: usize = 10;
 const MAX_SERVICE_HITS: usize = 20;
@@ -223,7 +223,7 @@ impl Operations {
         let query = EventQuery {
             subjects: vec![name.to_owned()],
             namespace: namespace.map(str::to_owned),
-            events: events::REMOVALS.into(),
+            events: REMOVALS.into(),
             limit: MAX_HITS,
             ..EventQuery::default()
         };
@@ -262,7 +262,7 @@ impl Operations {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     #[test]
     fn prefixes_methods_and_metadata_are_found_but_no_secrets() {

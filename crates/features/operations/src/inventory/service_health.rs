@@ -434,7 +434,11 @@ mod tests {
             ("dubbo://h:1/a.B?weight=0", ServiceState::Degraded),
             ("dubbo://h:1/a.B?weight=0&enabled=false", ServiceState::NoProvider),
         ] {
-            let service = crate::fixture::view_of(&[url]).services().next().unwrap().clone();
+            let service = orana_kernel::fixture::view_of(&[url])
+                .services()
+                .next()
+                .unwrap()
+                .clone();
             let health = ServiceHealth::new(service, Vec::new(), Vec::new(), Arc::default());
             assert_eq!(health.state, expected, "{url}");
         }

@@ -12,20 +12,19 @@ use orana_api::services::{
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
 use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, View};
 use orana_core::{ServiceKey, Timestamp};
+use orana_kernel::events::EventQuery;
+use orana_kernel::lookup::{ServiceRef, find_service, has_words, may_read_details, nearest_service, services_in};
+use orana_kernel::paging::SortKey;
+use orana_kernel::search_words::SearchWords;
 use orana_state::InstanceEvent;
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use super::lookup::{has_words, nearest_service};
 use super::problems::provider_ids;
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
-use super::{ServiceRef, find_service, may_read_details, services_in};
-use crate::Operations;
-use crate::events::{self, EventQuery};
-use crate::paging::SortKey;
-use crate::search_words::SearchWords;
 use crate::traffic::{CallRates, GroupBy, test_calls};
+use crate::{Operations, events};
 
 /// `orana services` fetches all services at once.
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;
@@ -73,10 +72,10 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
     let id = &service.id;
     // The name of an entry is a URL, which can have a token or a password.
     let ignored = service.ignored.iter().map(|entry| IgnoredEntry {
-        name: if crate::masking::sees_service_secrets(caller, service) {
+        name: if orana_kernel::masking::sees_service_secrets(caller, service) {
             entry.name.clone()
         } else {
-            crate::masking::mask_node_name(&entry.name)
+            orana_kernel::masking::mask_node_name(&entry.name)
         },
         reason: entry.reason.clone(),
     });

@@ -13,6 +13,8 @@ use orana_api::traffic::{
 use orana_api::{Message, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_core::Address;
+use orana_kernel::lookup::{ServiceRef, find_service};
+use orana_kernel::masking::is_secret_entry;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
@@ -20,9 +22,7 @@ use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
-use super::{ServiceRef, find_service};
 use crate::Operations;
-use crate::masking::is_secret_entry;
 use crate::traffic::rules::{RoutedShare, ServiceClauses, routed_shares, unresponsive_consumers};
 use crate::traffic::{CallRates, CallTotals, GroupBy, cautions};
 

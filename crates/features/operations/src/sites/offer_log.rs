@@ -256,7 +256,7 @@ impl OfferLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     fn listings(hosts: &[&str]) -> Vec<Arc<Listing>> {
         let urls: Vec<String> = hosts.iter().map(|host| format!("dubbo://{host}:1/a.B")).collect();

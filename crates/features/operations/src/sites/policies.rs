@@ -13,13 +13,13 @@ use orana_api::sites::{LinkState, SiteLink};
 use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, View, check_copy_directory};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
 use orana_transport::ApiResult;
 
 use super::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
-use crate::inventory::{ServiceRef, find_service, may_read_details, services_in};
 use crate::operations::record_change;
 use crate::{Operations, sites};
 

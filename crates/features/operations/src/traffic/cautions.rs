@@ -77,7 +77,7 @@ fn other_vip_address(provider: &Instance, name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     #[test]
     fn a_hint_needs_all_instances_to_be_affected() {

@@ -19,13 +19,13 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, PrometheusTargets};
 use orana_api::processes::InstanceState;
-use orana_catalog::{Instance, Service};
+use orana_catalog::{Instance, Service, describe_health};
 use orana_core::Timestamp;
+use orana_kernel::lookup::{may_read_details, services_in};
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::inventory::{describe_health, may_read_details, services_in};
 use crate::limits::wait_for_turn;
 use labels::LabelSet;
 

@@ -20,12 +20,12 @@ use std::time::Instant;
 
 use orana_api::monitor::CallStatistics;
 use orana_core::Secret;
+use orana_kernel::reuse::reuse_time;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::reuse::reuse_time;
 use query::{SeriesPoint, minute_of};
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};

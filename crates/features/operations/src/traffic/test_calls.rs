@@ -12,6 +12,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{Config, ConfigId, Instance, Service};
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, ServiceKey, percent};
+use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_member::wall_time;
 use orana_state::State;
 use orana_state::audit::{AuditNote, AuditedChange};
@@ -21,7 +22,6 @@ use serde_json::Value;
 
 use super::example_arguments::ExampleBuilder;
 use crate::Operations;
-use crate::inventory::{ServiceRef, find_service};
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);

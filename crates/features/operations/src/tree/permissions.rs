@@ -4,12 +4,12 @@ use std::borrow::Cow;
 use std::fmt::Write;
 
 use orana_access::Caller;
+use orana_api::MASK;
 use orana_api::tree::NodeEncoding;
 use orana_catalog::ConfigId;
+use orana_kernel::masking::{mask_node_name, mask_text, sees_node_secrets};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeRef, Permission, State, path};
-
-use crate::masking::{MASK, mask_node_name, mask_text, sees_node_secrets};
 
 /// Whether the grants cover the node.
 pub(super) fn is_granted(caller: &Caller, path: &str) -> bool {

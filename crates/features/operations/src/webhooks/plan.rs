@@ -6,12 +6,12 @@ use orana_api::MessageCode;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
 use orana_core::Timestamp;
+use orana_kernel::fair_share::{Charge, take_turns};
 use orana_state::{AccountId, Area, Record};
 use orana_transport::shorten;
 use serde::{Deserialize, Serialize};
 
 use super::format::MessageBudget;
-use crate::fair_share::{Charge, take_turns};
 use crate::inventory::problems::{ProblemAccounts, summarize};
 
 /// Further problems are announced when others have ended, or in place of those of an account or namespace that has more.

@@ -13,7 +13,8 @@ use super::dubbo::is_metadata_document;
 use super::id::ConfigLocation;
 use super::stored::VersionRecord;
 use super::{Config, ConfigId, ConfigWrite, REVISION_KEY, Version, history};
-use crate::{CorruptRecord, View};
+use crate::CorruptRecord;
+use crate::view::UnrestrictedView;
 
 impl Config {
     /// Whether it is a metadata revision.
@@ -76,7 +77,7 @@ impl ConfigWrite {
     }
 }
 
-impl View {
+impl UnrestrictedView {
     /// The revisions in a namespace that an instance names, whether or not it is serving. Instances of all namespaces
     /// count, because Dubbo's metadata report can have another namespace than its registry.
     pub fn revisions_in_use(&self, namespace: &NamespaceId) -> BTreeSet<ConfigId> {
@@ -93,7 +94,7 @@ impl View {
         in_use
     }
 
-    /// The revisions in a namespace that can be pruned. The view must be unrestricted.
+    /// The revisions in a namespace that can be pruned.
     ///
     /// A provider publishes its revision before it registers, so only those published before `cutoff` qualify. It does
     /// not publish again when it reconnects, so each application keeps its newest one.

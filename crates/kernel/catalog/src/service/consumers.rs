@@ -88,8 +88,8 @@ mod tests {
     use orana_core::ServiceUrl;
     use orana_state::ClientProtocol;
 
-    use crate::View;
     use crate::fixture::Fixture;
+    use crate::view::UnrestrictedView;
 
     /// Registers a consumer of `INTERFACE?PARAMETERS`.
     fn add_consumer(fixture: &mut Fixture, reference: &str) {
@@ -100,7 +100,7 @@ mod tests {
 
     /// Each service that has consumers, as `ID PROVIDERS/CONSUMERS`.
     fn consumed_services(fixture: &Fixture) -> Vec<String> {
-        let view = View::of_state(fixture.state.clone());
+        let view = UnrestrictedView::of_state(fixture.state.clone());
         let mut rows = Vec::new();
         for service in view.services() {
             let consumers = service.consumers(&[]).len();

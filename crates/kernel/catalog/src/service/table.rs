@@ -6,6 +6,7 @@ use std::sync::Arc;
 use orana_core::NamespaceId;
 
 use super::{Service, ServiceId};
+use crate::config::ConfigId;
 
 /// Cheap to clone, because a view may still hold the table when the next one changes it.
 #[derive(Clone, Default)]
@@ -91,5 +92,16 @@ impl ServiceTable {
                 }
             }
         }
+    }
+}
+
+impl ServiceTable {
+    /// The services that the key of a rule can name.
+    pub(crate) fn named_by_rule(&self, rule: &ConfigId) -> Vec<Arc<Service>> {
+        let key = rule.dubbo_key();
+        let (subject, _) = key.rsplit_once('.').unwrap_or_default();
+        let interface = subject.split_once(':').map(|(interface, _)| interface);
+        let names = std::iter::once(subject).chain(interface);
+        names.flat_map(|name| self.named(name)).cloned().collect()
     }
 }

@@ -267,7 +267,11 @@ impl CollectedClient<'_> {
     }
 }
 
-impl MemberQuery for ClientScope {
+/// Private, because the answer is not filtered by any caller.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ClientsQuery(pub(super) ClientScope);
+
+impl MemberQuery for ClientsQuery {
     const NAME: &'static str = "clients";
     type Answer = ClientReport;
 }
@@ -275,7 +279,7 @@ impl MemberQuery for ClientScope {
 impl Catalog {
     /// The clients of all members, this one first.
     pub async fn clients(&self, scope: ClientScope) -> Vec<MemberClients> {
-        let Answers { received, silent } = self.member.ask(&scope).await;
+        let Answers { received, silent } = self.member.ask(&ClientsQuery(scope)).await;
         let received = received.into_iter().map(|answer| MemberClients {
             address: answer.address,
             report: Some(answer.value),

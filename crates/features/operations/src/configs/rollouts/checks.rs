@@ -7,6 +7,8 @@ use futures_util::future::join_all;
 use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
 use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, StageAudience, View};
 use orana_core::Timestamp;
+use orana_kernel::fair_share::turn_order;
+use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::AccountId;
@@ -16,8 +18,6 @@ use super::listeners::{ListenerReport, Participant, StageableListeners};
 use super::record::RolloutRecord;
 use super::stages::extend_plan;
 use crate::Operations;
-use crate::fair_share::turn_order;
-use crate::health_endpoint::{EndpointOverrides, health_probe};
 use crate::traffic::prometheus;
 
 /// In a query, this stands for the addresses of the canaries or of the baseline.

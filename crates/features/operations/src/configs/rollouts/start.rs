@@ -10,6 +10,9 @@ use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience, View};
 use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, RolloutStep};
+use orana_kernel::health_endpoint::health_probe;
+use orana_kernel::lookup::may_read_details;
+use orana_kernel::masking::sees_config_secrets;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, Zxid};
@@ -27,9 +30,6 @@ use crate::clients::is_config_of;
 use crate::configs::canary::{check_no_rollout, open_release};
 use crate::configs::editing::{named_attributes, plan_put};
 use crate::configs::planned_change::{ChangeOptions, PlannedWrite};
-use crate::health_endpoint::health_probe;
-use crate::inventory::may_read_details;
-use crate::masking::sees_config_secrets;
 
 const MAX_ACTIVE_PER_ACCOUNT: usize = 100;
 const MAX_SERVICES: usize = 200;
@@ -225,7 +225,7 @@ impl Operations {
         let all = self.catalog.config_listeners(&id).await;
         let readers = StageableListeners::new(view.state(), &config, None, &all);
         // The author may be allowed to change the config without seeing its application.
-        let owner = readers.find_owner(&self.catalog.unrestricted_view().await?, &id);
+        let owner = readers.find_owner(&*self.catalog.unrestricted_view().await?, &id);
         let listeners = StageableListeners::new(view.state(), &config, owner.as_deref(), &all);
         if change.writes.is_empty() || listeners.hosts.is_empty() {
             return self.publish_unstaged(caller, direct, &listeners).await;

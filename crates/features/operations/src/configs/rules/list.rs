@@ -7,13 +7,13 @@ use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
 use orana_catalog::{ConfigId, Service, View};
 use orana_core::{NamespaceId, ServiceSelector};
+use orana_kernel::lookup::{ServiceRef, find_service};
+use orana_kernel::search_words::SearchWords;
 use orana_transport::ApiResult;
 
 use crate::Operations;
 use crate::configs::validation;
 use crate::configs::versions::summarize_config;
-use crate::inventory::{ServiceRef, find_service};
-use crate::search_words::SearchWords;
 use crate::traffic::rules::{RuleIndex, RuleValue, add_authors, clauses, governs, rule_subject, rule_subject_of};
 
 /// A rule with its state, before the cost of its row is spent.

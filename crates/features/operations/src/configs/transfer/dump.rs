@@ -19,12 +19,12 @@ use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{AttributePatch, ConfigId, MAX_CONFIG_BYTES};
 use orana_core::NamespaceId;
+use orana_kernel::namespaces::check_label;
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::archive::{ArchivedConfig, ArchivedDataKey, MAX_CONFIGS};
 
 use self::tables::{ConfigRow, NacosTables, RowKey};
 use super::plan::{IncomingConfig, IncomingContent, TransferInput};
-use crate::inventory::check_label;
 
 const MAX_NAMESPACES: usize = 1_000;
 

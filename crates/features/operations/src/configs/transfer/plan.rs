@@ -11,6 +11,7 @@ use orana_catalog::{
     Version, View,
 };
 use orana_core::NamespaceId;
+use orana_kernel::masking::{mask_content, sees_config_secrets};
 use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 use orana_wire::nacos::archive::ArchivedConfig;
@@ -21,7 +22,6 @@ use crate::configs::editing::next_version;
 use crate::configs::planned_change::PlannedWrite;
 use crate::configs::validation;
 use crate::configs::versions::{content_size, text_of, unified_diff};
-use crate::masking::{mask_content, sees_config_secrets};
 
 /// A transfer whose differences take longer is rejected as too large.
 const DIFF_TIME: Duration = Duration::from_secs(10);

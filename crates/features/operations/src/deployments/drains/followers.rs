@@ -18,6 +18,7 @@ use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_api::{TimeSpan, message};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{AccountId, Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
@@ -25,7 +26,6 @@ use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::{DrainRecord, drain_sequence};
 use crate::Operations;
-use crate::fair_share::{Charge, truncate_fairly};
 use crate::operations::record_change;
 use crate::sites::{FollowerRecord, FollowersQuery, MAX_KEEP, evaluate};
 

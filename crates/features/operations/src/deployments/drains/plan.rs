@@ -232,7 +232,7 @@ fn plan_wait(record: &mut DrainRecord, view: &View, situation: &DrainContext<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
         plan_after(None, address, flags)

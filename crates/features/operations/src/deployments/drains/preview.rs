@@ -7,12 +7,12 @@ use orana_access::Caller;
 use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain};
 use orana_api::{TextList, message};
 use orana_catalog::Service;
+use orana_kernel::lookup::may_read_details;
 use orana_transport::{ApiError, ApiResult};
 
 use super::forecast::DrainForecast;
 use super::target::DrainTarget;
 use crate::Operations;
-use crate::inventory::may_read_details;
 
 const MAX_ADDRESSES: usize = 100;
 

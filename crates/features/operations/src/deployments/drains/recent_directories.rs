@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use orana_access::Caller;
+use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 use orana_transport::ApiResult;
@@ -11,7 +12,6 @@ use orana_transport::ApiResult;
 use super::record::is_own_instance;
 use super::target::DrainTarget;
 use crate::Operations;
-use crate::events::{EventQuery, REMOVALS, StoredEvent};
 
 /// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
 /// member, poll, and refresh its cache.

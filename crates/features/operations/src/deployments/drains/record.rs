@@ -8,9 +8,9 @@ use orana_access::resources::application_path;
 use orana_api::drains::Drain;
 use orana_catalog::CorruptRecord;
 use orana_core::{NamespaceId, Timestamp};
-use orana_state::drain::DrainName;
+use orana_state::drain::{self, DrainName};
 use orana_state::system::RecordRef;
-use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid, drain};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid};
 use serde::{Deserialize, Serialize};
 
 /// Stored as JSON.

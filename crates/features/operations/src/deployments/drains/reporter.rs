@@ -123,7 +123,7 @@ impl FollowedDrain {
             .filter(|(_, subscribers)| !subscribers.is_empty())
             .map(|(directory, _)| directory)
             .collect();
-        report.without_provider = services_without_provider(&catalog.unrestricted_view().await?, &followed);
+        report.without_provider = services_without_provider(&*catalog.unrestricted_view().await?, &followed);
         let times = &mut self.times;
         let progress = times.progress(arrived, subscribers, Vec::new(), wall_time());
         report.is_notified = progress.state != DrainState::Notifying;

@@ -7,6 +7,7 @@ use orana_access::Caller;
 use orana_api::message;
 use orana_catalog::{Instance, Service, View};
 use orana_core::NamespaceId;
+use orana_kernel::lookup::parse_address;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
 use orana_state::{Address, RecordWrite, ServiceDirectory, State, Zxid};
@@ -14,7 +15,6 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::DrainRecord;
 use super::record::is_own_instance;
-use crate::inventory::parse_address;
 use crate::operations::record_change;
 
 #[derive(Clone)]

@@ -10,6 +10,8 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, View};
 use orana_core::Timestamp;
+use orana_kernel::fair_share::{Charge, truncate_fairly};
+use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::gate::{GatePolicy, Hold, HoldReason};
@@ -18,8 +20,6 @@ use orana_state::{AccountId, ServiceDirectory};
 use tokio::time::MissedTickBehavior;
 
 use crate::Operations;
-use crate::fair_share::{Charge, truncate_fairly};
-use crate::health_endpoint::{EndpointOverrides, health_probe};
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Spring Boot's health group, below its health endpoint.

@@ -8,13 +8,13 @@ use futures_util::future::join_all;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, View};
+use orana_kernel::lookup::{may_read_details, parse_address};
 use orana_member::wall_time;
 use orana_state::AccountId;
 use orana_transport::ApiResult;
 
 use super::opener::{is_not_ready, readiness_probe};
 use crate::Operations;
-use crate::inventory::{may_read_details, parse_address};
 
 const MAX_REASONS: usize = 10;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
+use orana_kernel::events::StoredEvent;
 use orana_state::{AccountId, Address, State};
 
 use super::ProblemSources;
 use crate::clients::KnownClient;
-use crate::events::StoredEvent;
 use crate::inventory::service_health::ServiceHealth;
 
 #[derive(Default)]

@@ -12,6 +12,7 @@ use orana_api::{Written, message};
 use orana_catalog::{DEFAULT_GROUP, ServiceId, application_directory};
 use orana_core::audit::{AuditEvent, AuditedProblem};
 use orana_core::{NamespaceId, Timestamp};
+use orana_kernel::lookup::ServiceRef;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
@@ -20,7 +21,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::Operations;
 use crate::deployments::proven_providers;
-use crate::inventory::ServiceRef;
 use crate::operations::record_change;
 
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);

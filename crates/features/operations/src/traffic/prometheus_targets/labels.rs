@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use orana_api::processes::InstanceState;
+use orana_kernel::masking::is_secret_entry;
 
 use super::ServiceEntry;
-use crate::masking::is_secret_entry;
 
 const MAX_METADATA_LABELS: usize = 64;
 const MAX_KEY_BYTES: usize = 128;

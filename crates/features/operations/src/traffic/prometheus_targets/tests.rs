@@ -2,10 +2,10 @@
 
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind};
 use orana_core::Timestamp;
+use orana_kernel::fixture::{FixtureNode, view_of_nodes};
 use serde_json::{Value, json};
 
 use super::{ReadableServices, nacos, processes};
-use crate::fixture::{FixtureNode, view_of_nodes};
 
 fn url(text: &str) -> FixtureNode {
     FixtureNode::of_url(text)

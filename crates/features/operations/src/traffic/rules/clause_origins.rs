@@ -129,7 +129,7 @@ impl<'a> ServiceClauses<'a> {
         let values: BTreeSet<&str> = match &*wanted.key {
             "host" => listed.filter_map(|provider| provider.url.host()).collect(),
             "address" | "port" | "protocol" => return None,
-            key if crate::masking::is_secret_name(key) => return None,
+            key if orana_kernel::masking::is_secret_name(key) => return None,
             key => listed.filter_map(|provider| provider.url.parameter(key)).collect(),
         };
         let may_match = |value: &String| value.contains(['*', '$']) || values.contains(value.as_str());

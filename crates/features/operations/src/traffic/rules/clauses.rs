@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orana_api::MASK;
 use orana_api::rules::{RuleAction, RuleClause, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
-use orana_core::{ServiceUrl, percent};
+use orana_core::{ServiceUrl, is_secret_name, percent};
 use orana_wire::rule::yaml::{self, YamlNode, YamlValue};
 
 use super::index::rule_subject_of;
 use super::value::RuleValue;
-use crate::masking::{MASK, is_secret_name};
 
 const MAX_CLAUSES: usize = 50;
 /// The explanations of the SDK shorten a longer URL.
@@ -269,6 +269,7 @@ fn read_matches(side: &str, nothing: &str) -> Option<Vec<RuleMatch>> {
 
 #[cfg(test)]
 mod tests {
+    use orana_api::MASK;
     use serde_json::{Value, json};
 
     use super::*;

@@ -12,6 +12,8 @@ use orana_api::explain::{
 use orana_api::message;
 use orana_catalog::Instance;
 use orana_core::Address;
+use orana_kernel::lookup::{ServiceRef, find_service};
+use orana_kernel::masking::{mask_url, sees_service_secrets};
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
 
@@ -19,8 +21,6 @@ use super::clause_origins::ServiceClauses;
 use super::dry_run;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use crate::Operations;
-use crate::inventory::{ServiceRef, find_service};
-use crate::masking::{mask_url, sees_service_secrets};
 
 /// The registered consumer with this name or application, or else one that stands in.
 fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {

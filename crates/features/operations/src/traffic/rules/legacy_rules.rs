@@ -177,7 +177,7 @@ mod tests {
     use orana_core::NamespaceId;
 
     use super::*;
-    use crate::fixture::view_of;
+    use orana_kernel::fixture::view_of;
 
     #[test]
     fn a_rule_is_copied_only_for_consumers_before_dubbo_27() {

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use orana_catalog::{ConfigId, Service};
+use orana_catalog::{ConfigId, Service, configs_of};
+use orana_kernel::lookup::runs_at;
 use orana_state::audit::AuditEntry;
 use orana_state::{Address, drain};
 
 use super::SeriesQuery;
-use crate::audit::configs_of;
-use crate::inventory::runs_at;
 use crate::traffic::rules::{governs, rule_subject_of};
 
 /// The service, host or application of a chart, with the services that it involves now.

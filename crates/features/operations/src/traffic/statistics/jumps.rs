@@ -10,12 +10,12 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_catalog::Service;
 use orana_core::Timestamp;
+use orana_kernel::lookup::services_in;
 use orana_member::wall_time;
 
 use super::query::{minute_of, start_of_minute};
 use super::{CallTotals, GroupBy, INCOMPLETE_MINUTES, SeriesQuery, service};
 use crate::Operations;
-use crate::inventory::services_in;
 
 /// The minutes that count as the present, besides the running one.
 const RECENT_MINUTES: u32 = INCOMPLETE_MINUTES + 1;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use orana_core::{ServiceUrl, Timestamp};
+use orana_kernel::events::numbered_files;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::Address;
@@ -14,7 +15,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::query::{CallTotals, GroupBy, SeriesPoint, SeriesQuery, minute_of};
-use crate::events::numbered_files;
 
 /// Minutes per cell, and number of cells.
 const TIERS: [(u32, u32); 2] = [(1, 125), (10, 288)];

@@ -1,11 +1,12 @@
 //! Decides drains in a state with local instances, and with copies of the site `west`.
 
+use orana_catalog::UnrestrictedView;
 use orana_core::ServiceUrl;
+use orana_kernel::fixture::{FixtureNode, view_of, view_of_nodes};
 use orana_state::site::{CopyWrite, SITE_KEY, SiteCopy, SitePolicy};
 use orana_state::{AclEntry, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp};
 
 use super::*;
-use crate::fixture::{FixtureNode, view_of, view_of_nodes};
 use crate::operations::record_change;
 
 const LOCAL: &str = "dubbo://east:1/a.B?version=1";
@@ -17,7 +18,7 @@ struct FollowingSite {
 }
 
 impl FollowingSite {
-    fn new(local: View) -> FollowingSite {
+    fn new(local: UnrestrictedView) -> FollowingSite {
         let mut site = FollowingSite {
             state: local.state().clone(),
             link: LeaseId(0),
@@ -73,7 +74,11 @@ impl FollowingSite {
     fn evaluations(&self, address: &str, is_responding: bool) -> Vec<String> {
         let target = DrainTarget::parse_existing(address, None).unwrap();
         let answering = BTreeSet::from_iter(is_responding.then(|| "west".to_owned()));
-        let forecast = DrainForecast::new(&View::of_state(self.state.clone()), vec![target], &answering);
+        let forecast = DrainForecast::new(
+            &UnrestrictedView::of_state(self.state.clone()),
+            vec![target],
+            &answering,
+        );
         let decision = |service: &Arc<Service>| {
             if forecast.empties(service) {
                 "refused".to_owned()
@@ -209,7 +214,7 @@ fn the_end_of_a_drain_restores_a_provider_that_the_catalog_cannot_read() {
     assert_eq!(listed(&site.state), 0);
 
     let end = RecordWrite::new(Area::Drains, &["east"], None);
-    let change = super::super::end_of_drain(&View::of_state(site.state.clone()), "east", end);
+    let change = super::super::end_of_drain(&UnrestrictedView::of_state(site.state.clone()), "east", end);
     site.apply(CommandAction::Audited(change.into()));
     assert_eq!(listed(&site.state), 1);
 }

@@ -11,23 +11,28 @@ const DEFAULT_SIZE: u32 = 50;
 const MAX_PAGE: u32 = 1 << 30;
 
 /// The rows that a request wants.
-pub(crate) struct PageSelector {
+pub struct PageSelector {
     options: ListOptions,
     max_size: u32,
     revision: i64,
 }
 
 /// A page with its rows.
-pub(crate) struct SelectedPage<T> {
-    pub(crate) page: Page,
-    pub(crate) rows: Vec<T>,
+pub struct SelectedPage<T> {
+    /// Its position in the whole list.
+    pub page: Page,
+    /// Its rows.
+    pub rows: Vec<T>,
 }
 
 /// The value of one field of a row. Lists count by their length, and absent values come first.
 #[derive(PartialEq, PartialOrd)]
-pub(crate) enum SortKey {
+pub enum SortKey {
+    /// The row has no value in this field.
     Absent,
+    /// Compared numerically.
     Number(f64),
+    /// Compared as text.
     Text(String),
 }
 
@@ -38,7 +43,8 @@ impl From<Option<f64>> for SortKey {
 }
 
 impl PageSelector {
-    pub(crate) fn new(options: ListOptions, revision: i64) -> PageSelector {
+    /// Selects the page that `options` ask for, from a list that was read at `revision`.
+    pub fn new(options: ListOptions, revision: i64) -> PageSelector {
         PageSelector {
             options,
             max_size: MAX_PAGE_SIZE,
@@ -46,38 +52,35 @@ impl PageSelector {
         }
     }
 
-    pub(crate) fn with_max_size(self, max_size: u32) -> PageSelector {
+    /// Lowers the largest page size that a request may ask for.
+    pub fn with_max_size(self, max_size: u32) -> PageSelector {
         PageSelector { max_size, ..self }
     }
 
     /// For rows that are in the wanted order already.
-    pub(crate) fn unsorted(mut self) -> PageSelector {
+    pub fn unsorted(mut self) -> PageSelector {
         self.options.sort = None;
         self
     }
 
     /// The most rows of a page.
-    pub(crate) fn size(&self) -> ApiResult<usize> {
+    pub fn size(&self) -> ApiResult<usize> {
         within("size", self.options.size.unwrap_or(DEFAULT_SIZE), self.max_size)
     }
 
     /// Selects from rows that exist already.
-    pub(crate) fn of<T: Clone + Serialize>(&self, rows: &[T]) -> ApiResult<SelectedPage<T>> {
+    pub fn of<T: Clone + Serialize>(&self, rows: &[T]) -> ApiResult<SelectedPage<T>> {
         self.describing(rows, T::clone)
     }
 
     /// Unless the list is sorted, `describe` is only called for the items on the page.
-    pub(crate) fn describing<I, T: Serialize>(
-        &self,
-        items: &[I],
-        describe: impl Fn(&I) -> T,
-    ) -> ApiResult<SelectedPage<T>> {
+    pub fn describing<I, T: Serialize>(&self, items: &[I], describe: impl Fn(&I) -> T) -> ApiResult<SelectedPage<T>> {
         self.describing_with_keys(items, |_, _| None, describe)
     }
 
     /// For long lists whose rows are expensive. `key_of` returns the value that a field has in the row of an item;
     /// the items are only described for sorting if it returns `None`.
-    pub(crate) fn describing_with_keys<I, T: Serialize>(
+    pub fn describing_with_keys<I, T: Serialize>(
         &self,
         items: &[I],
         key_of: impl Fn(&I, &str) -> Option<SortKey>,
@@ -98,7 +101,7 @@ impl PageSelector {
     }
 
     /// Selects from items that are in the wanted order.
-    pub(crate) fn cut<I>(&self, items: Vec<I>) -> ApiResult<SelectedPage<I>> {
+    pub fn cut<I>(&self, items: Vec<I>) -> ApiResult<SelectedPage<I>> {
         let mut page = Page {
             total: items.len(),
             revision: self.revision,

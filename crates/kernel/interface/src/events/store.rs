@@ -47,47 +47,57 @@ const NO_REVISION: i64 = 0;
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct StoredEvent<T> {
-    pub(crate) revision: i64,
-    pub(crate) at: Timestamp,
-    pub(crate) event: InstanceEvent,
-    pub(crate) namespace: T,
-    pub(crate) directory: T,
+pub struct StoredEvent<T> {
+    /// The command that caused the event; 0 for a provisional change.
+    pub revision: i64,
+    /// When it happened.
+    pub at: Timestamp,
+    /// What happened.
+    pub event: InstanceEvent,
+    /// The namespace of the instance's directory.
+    pub namespace: T,
+    /// The path of that directory.
+    pub directory: T,
     /// As in [`ServiceVariant`].
-    pub(super) version: T,
-    pub(super) group: T,
-    pub(crate) host: T,
-    pub(crate) port: u16,
+    pub version: T,
+    pub group: T,
+    /// The host of the instance.
+    pub host: T,
+    /// Its port.
+    pub port: u16,
     /// User, protocol adapter and address.
-    pub(super) client: [T; 3],
-    pub(super) origin: ChangeOrigin,
+    pub client: [T; 3],
+    /// Whether the change came from the log, a member without quorum, or another site.
+    pub origin: ChangeOrigin,
     /// Who pays for the entry.
-    pub(crate) account: Option<AccountId>,
+    pub account: Option<AccountId>,
 }
 
 /// Selects the newest entries.
 #[derive(Default, Serialize, Deserialize)]
-pub(crate) struct EventQuery {
+pub struct EventQuery {
     /// Addresses, hosts, or names of services. Empty for all.
-    pub(crate) subjects: Vec<String>,
+    pub subjects: Vec<String>,
     /// Words that must all occur in the address, the ID of the service, or the user.
-    pub(crate) words: String,
+    pub words: String,
     /// `None` for all.
-    pub(crate) namespace: Option<String>,
+    pub namespace: Option<String>,
     /// Empty for all.
-    pub(crate) events: Vec<InstanceEvent>,
-    pub(crate) from: Option<Timestamp>,
-    pub(crate) to: Option<Timestamp>,
-    pub(crate) limit: usize,
+    pub events: Vec<InstanceEvent>,
+    pub from: Option<Timestamp>,
+    pub to: Option<Timestamp>,
+    /// The maximum number of entries.
+    pub limit: usize,
     /// For one account in one namespace, so that it cannot displace the entries of others. They then also share `limit`.
-    pub(crate) limit_of_a_share: Option<usize>,
+    pub limit_of_a_share: Option<usize>,
     /// Limits the search to the newest files.
-    pub(crate) max_files: Option<usize>,
+    pub max_files: Option<usize>,
     /// One of these must permit reading an entry, so that other teams' entries do not use up the limit. Empty for all.
-    pub(crate) scopes: Vec<AccessScopes>,
+    pub scopes: Vec<AccessScopes>,
 }
 
-pub(crate) struct EventLog {
+/// The event log of this member.
+pub struct EventLog {
     directory: PathBuf,
     max_bytes: usize,
     pending: Mutex<PendingEntries>,
@@ -160,7 +170,8 @@ impl InstanceObserver for EventLog {
 }
 
 impl EventLog {
-    pub(crate) fn new(directory: PathBuf, max_bytes: usize) -> EventLog {
+    /// A log in `directory` that stays below `max_bytes`.
+    pub fn new(directory: PathBuf, max_bytes: usize) -> EventLog {
         EventLog {
             directory,
             max_bytes,
@@ -170,13 +181,15 @@ impl EventLog {
         }
     }
 
-    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
+    /// Whether enough entries have waited long enough for a write.
+    pub fn is_due(&self, now: Timestamp) -> bool {
         let pending = self.pending.lock();
         let is_old = now.abs_diff(pending.since) > FLUSH_INTERVAL;
         pending.encoded.len() > FLUSH_BYTES || (!pending.encoded.is_empty() && is_old)
     }
 
-    pub(crate) fn flush(&self) {
+    /// Writes the pending entries. Blocks.
+    pub fn flush(&self) {
         let mut writer = self.writer.lock();
         let bytes = std::mem::take(&mut *self.pending.lock()).encoded;
         if !bytes.is_empty()
@@ -238,7 +251,8 @@ impl EventLog {
         fs::rename(replacement, reserve)
     }
 
-    pub(crate) fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
+    /// The newest matching entries of this member. Blocks.
+    pub fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
         self.flush();
         let subjects: Vec<_> = query
             .subjects
@@ -322,7 +336,7 @@ impl EventLog {
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances.
-    pub(crate) fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
+    pub fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
         let mut drained = self.search(&EventQuery {
             subjects: vec![address.to_owned()],
             events: vec![InstanceEvent::Drained],
@@ -361,7 +375,7 @@ fn read_range(file: &File, range: &Range<usize>) -> Vec<u8> {
 }
 
 /// The files whose names are numbers, the highest one first.
-pub(crate) fn numbered_files(directory: &Path) -> Vec<(u64, PathBuf)> {
+pub fn numbered_files(directory: &Path) -> Vec<(u64, PathBuf)> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let mut files: Vec<_> = entries
         .filter_map(|entry| Some((entry.file_name().to_str()?.parse().ok()?, entry.path())))
@@ -371,7 +385,7 @@ pub(crate) fn numbered_files(directory: &Path) -> Vec<(u64, PathBuf)> {
 }
 
 /// The service of an instance in this directory.
-pub(super) fn service_id(namespace: &str, directory: &str, variant: ServiceVariant<'_>) -> ServiceId {
+pub fn service_id(namespace: &str, directory: &str, variant: ServiceVariant<'_>) -> ServiceId {
     let key = tree::category_of_directory(directory).map(|_| {
         let interface = directory.rsplit('/').nth(1).unwrap_or_default();
         let [interface, group, version] =
@@ -382,7 +396,8 @@ pub(super) fn service_id(namespace: &str, directory: &str, variant: ServiceVaria
 }
 
 impl<T: AsRef<str>> StoredEvent<T> {
-    pub(crate) fn address(&self) -> Address<'_> {
+    /// The address of the instance.
+    pub fn address(&self) -> Address<'_> {
         let host: &str = self.host.as_ref();
         Address::new(host, self.port)
     }
@@ -412,23 +427,25 @@ impl<T: AsRef<str>> StoredEvent<T> {
         }
     }
 
-    pub(crate) fn charge(&self) -> Charge<'_> {
+    /// The entry's cost in a limit that accounts share.
+    pub fn charge(&self) -> Charge<'_> {
         Charge::one(self.account, self.client_namespace())
     }
 
     /// The namespace in the words of clients.
-    pub(super) fn client_namespace(&self) -> &str {
+    pub fn client_namespace(&self) -> &str {
         NamespaceId::owner_of(self.namespace.as_ref())
     }
 
     /// The encoded interface, or the application.
-    pub(super) fn service_name(&self) -> &str {
+    pub fn service_name(&self) -> &str {
         let directory = self.directory.as_ref();
         let has_category = tree::category_of_directory(directory).is_some();
         directory.rsplit('/').nth(usize::from(has_category)).unwrap_or_default()
     }
 
-    pub(crate) fn service_id(&self) -> ServiceId {
+    /// The service of the instance.
+    pub fn service_id(&self) -> ServiceId {
         let variant = ServiceVariant {
             version: self.version.as_ref(),
             group: self.group.as_ref(),
@@ -443,12 +460,13 @@ impl<T: AsRef<str>> StoredEvent<T> {
         format!("{} {} {user}", self.address(), self.service_id())
     }
 
-    pub(crate) fn is_consumer(&self) -> bool {
+    /// Whether the instance is a registered consumer.
+    pub fn is_consumer(&self) -> bool {
         !orana_state::drain::applies_to(self.directory.as_ref())
     }
 
     /// A copy from another site enters and leaves the lists although its process neither starts nor ends.
-    pub(crate) fn is_local_provider(&self) -> bool {
+    pub fn is_local_provider(&self) -> bool {
         !self.is_consumer() && self.origin != ChangeOrigin::OtherSite
     }
 }

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
-use orana_api::message;
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
-use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, View};
+use orana_api::{Side, message};
+use orana_catalog::{DEFAULT_GROUP, Instance, Service, ServiceId, View};
 use orana_core::{NamespaceId, ServiceKey, nearest_name};
+use orana_state::Address;
 use orana_transport::{ApiError, ApiResult};
 
 use crate::search_words::SearchWords;
@@ -18,7 +19,7 @@ const MAX_COMPARED_NAMES: usize = 300;
 
 /// A service as a request names it.
 #[derive(Clone, Copy)]
-pub(crate) struct ServiceRef<'a> {
+pub struct ServiceRef<'a> {
     id: &'a str,
     namespace: Option<&'a str>,
     group: Option<&'a str>,
@@ -26,7 +27,8 @@ pub(crate) struct ServiceRef<'a> {
 }
 
 impl<'a> ServiceRef<'a> {
-    pub(crate) fn new(id: &'a str, namespace: &'a Option<String>, group: &'a Option<String>) -> ServiceRef<'a> {
+    /// The service `id`, optionally within a namespace and a group.
+    pub fn new(id: &'a str, namespace: &'a Option<String>, group: &'a Option<String>) -> ServiceRef<'a> {
         ServiceRef {
             id,
             namespace: namespace.as_deref(),
@@ -36,7 +38,7 @@ impl<'a> ServiceRef<'a> {
     }
 
     /// A read finds a service in whichever namespace it is. A change must name a namespace other than the default.
-    pub(crate) fn for_change(self) -> ServiceRef<'a> {
+    pub fn for_change(self) -> ServiceRef<'a> {
         ServiceRef {
             is_change: true,
             ..self
@@ -71,7 +73,7 @@ impl<'a> ServiceRef<'a> {
     }
 
     /// The best fits in the view. Nothing is audited.
-    pub(crate) fn find_all(&self, view: &View) -> Vec<Arc<Service>> {
+    pub fn find_all(&self, view: &View) -> Vec<Arc<Service>> {
         self.candidates(&self.named(view)).into_iter().cloned().collect()
     }
 
@@ -123,13 +125,13 @@ impl<'a> ServiceRef<'a> {
 }
 
 /// The services in one namespace, or in all.
-pub(crate) fn services_in(view: &View, namespace: Option<&str>) -> Vec<Arc<Service>> {
+pub fn services_in(view: &View, namespace: Option<&str>) -> Vec<Arc<Service>> {
     let is_wanted = |service: &&Arc<Service>| namespace.is_none_or(|name| *service.id.namespace == *name);
     view.services().filter(is_wanted).cloned().collect()
 }
 
 /// Whether neither a ZooKeeper ACL nor the scopes of a mapped application hide the instances from the caller.
-pub(crate) fn may_read_details(service: &Service, caller: &Caller) -> bool {
+pub fn may_read_details(service: &Service, caller: &Caller) -> bool {
     (!service.is_protected || caller.overrides_acls()) && !is_opaque(service, caller)
 }
 
@@ -140,7 +142,7 @@ fn is_opaque(service: &Service, caller: &Caller) -> bool {
 }
 
 /// Whether the words occur in the id of a service or in the names of its applications.
-pub(super) fn has_words(service: &Service, words: &SearchWords) -> bool {
+pub fn has_words(service: &Service, words: &SearchWords) -> bool {
     if words.is_empty() {
         return true;
     }
@@ -153,7 +155,7 @@ pub(super) fn has_words(service: &Service, words: &SearchWords) -> bool {
 }
 
 /// The id of the service whose name, without its package, is most like `wanted`.
-pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option<String> {
+pub fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option<String> {
     let last_word = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
     let wanted = last_word(wanted.split([':', '@']).next().unwrap_or_default());
     let start: String = wanted.chars().take(2).collect();
@@ -172,7 +174,7 @@ pub(super) fn nearest_service(services: &[Arc<Service>], wanted: &str) -> Option
 }
 
 /// The one service that a request names, if the caller may see its details.
-pub(crate) fn find_service(view: &View, caller: &Caller, wanted: ServiceRef<'_>) -> ApiResult<Arc<Service>> {
+pub fn find_service(view: &View, caller: &Caller, wanted: ServiceRef<'_>) -> ApiResult<Arc<Service>> {
     let id = wanted.id;
     let service = match &wanted.find_all(view)[..] {
         [service] => service.clone(),
@@ -224,6 +226,59 @@ pub(crate) fn find_service(view: &View, caller: &Caller, wanted: ServiceRef<'_>)
         return Err(AccessDenied::Forbidden(reason).into());
     }
     Ok(service)
+}
+
+/// `HOST` or `HOST:PORT`. The port of a host alone is 0.
+pub fn parse_address(field: &str, text: &str) -> ApiResult<Address<'static>> {
+    text.trim().parse().map_err(|_| {
+        let cause = message!(InvalidAddress, "expected `HOST` or `HOST:PORT`");
+        ApiError::invalid(field, cause)
+    })
+}
+
+/// The registered providers and consumers of a service at an address.
+pub fn registrations_at<'s>(service: &'s Service, address: &Address<'_>) -> impl Iterator<Item = (Side, &'s Instance)> {
+    let providers = service.instances.iter().map(|instance| (Side::Provider, instance));
+    let consumers = service
+        .registered_consumers
+        .iter()
+        .map(|instance| (Side::Consumer, instance));
+    providers
+        .chain(consumers)
+        .filter(|(_, instance)| address.covers(&instance.address))
+}
+
+/// Whether a provider or consumer of the service is at an address, also one that has registered only its
+/// application.
+pub fn runs_at(service: &Service, address: &Address<'_>) -> bool {
+    let mut processes = service.providers().chain(service.registered_consumers.iter());
+    processes.any(|instance| address.covers(&instance.address))
+}
+
+/// The provider at an address, or an error that names the service.
+pub fn provider_at<'s>(service: &'s Service, address: &Address<'_>) -> ApiResult<&'s Instance> {
+    let provider = service.providers().find(|provider| provider.address == *address);
+    provider.ok_or_else(|| {
+        ApiError::not_found(message!(
+            NoSuchInstance,
+            "`{address}` does not provide `{service}`",
+            address = address,
+            service = service.id
+        ))
+    })
+}
+
+/// The service that has the registration of a provider. One that Dubbo 3 maps to an interface is an instance of
+/// its application.
+pub fn owner_of(service: &Service, provider: &Instance) -> ServiceId {
+    if service.instances.iter().any(|own| own.address == provider.address) {
+        return service.id.clone();
+    }
+    ServiceId::new(
+        &service.id.namespace,
+        orana_catalog::DEFAULT_GROUP,
+        provider.application(),
+    )
 }
 
 #[cfg(test)]

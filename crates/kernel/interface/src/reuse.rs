@@ -6,13 +6,14 @@
 use std::time::Duration;
 
 /// A smaller result is cheap enough to compute for every request.
-pub(crate) const MIN_SHARED_ITEMS: usize = 500;
-pub(crate) const MAX_REUSE_TIME: Duration = Duration::from_secs(10);
+pub const MIN_SHARED_ITEMS: usize = 500;
+/// The longest time for which a result is shared.
+pub const MAX_REUSE_TIME: Duration = Duration::from_secs(10);
 /// An item takes a few microseconds, so recomputing a result uses less than a percent of a core.
 const REUSE_TIME_PER_ITEM: Duration = Duration::from_millis(1);
 
 /// The age up to which a result that was computed from this many items may be shown.
-pub(crate) fn reuse_time(items: usize) -> Duration {
+pub fn reuse_time(items: usize) -> Duration {
     if items < MIN_SHARED_ITEMS {
         return Duration::ZERO;
     }

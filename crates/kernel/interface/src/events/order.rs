@@ -7,14 +7,14 @@ use std::time::Duration;
 use orana_core::Timestamp;
 use orana_state::{ChangeOrigin, InstanceEvent};
 
-use super::StoredEvent;
+use super::store::StoredEvent;
 
 /// Each member of a minority notes a provisional event at its own time. The times differ by less than this.
 const SAME_EVENT_WINDOW: Duration = Duration::from_secs(1);
 
 /// Each event once, the newest one first. The entries of the log keep its order. Provisional ones have no place in
 /// the log, so their time decides.
-pub(super) fn join_entries(entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent<String>> {
+pub fn join_entries(entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent<String>> {
     let (provisional, mut logged): (Vec<_>, Vec<_>) = entries
         .into_iter()
         .partition(|entry| entry.origin == ChangeOrigin::Provisional);

@@ -9,11 +9,11 @@ const MAX_MATCH_STEPS: usize = 4 << 20;
 const WILDCARDS: [char; 2] = ['*', '?'];
 
 /// Words that must all occur, in any case. Only `*` and `?` are special.
-pub(crate) struct SearchWords(Vec<String>);
+pub struct SearchWords(Vec<String>);
 
 impl SearchWords {
     /// Without a text, everything matches.
-    pub(crate) fn new(text: Option<&str>) -> SearchWords {
+    pub fn new(text: Option<&str>) -> SearchWords {
         let text = text.unwrap_or_default();
         let (text, _) = text.split_at(text.floor_char_boundary(MAX_BYTES));
         let pattern = |word: String| {
@@ -27,11 +27,13 @@ impl SearchWords {
         SearchWords(words.map(pattern).collect())
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether the search has no words, and so matches everything.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn occur_in(&self, text: &str) -> bool {
+    /// Whether the text contains all words.
+    pub fn occur_in(&self, text: &str) -> bool {
         self.0.is_empty() || self.occur_in_lowercase(&text.to_lowercase())
     }
 

@@ -13,14 +13,14 @@ const MAX_PATH_BYTES: usize = 256;
 
 /// What an operator has set instead of the values in the registration.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct EndpointOverrides<'a> {
-    pub(crate) port: Option<u16>,
-    pub(crate) path: Option<&'a str>,
+pub struct EndpointOverrides<'a> {
+    pub port: Option<u16>,
+    pub path: Option<&'a str>,
 }
 
 impl EndpointOverrides<'_> {
     /// `fields` are the names of the port and the path in the request.
-    pub(crate) fn validate(self, fields: [&str; 2]) -> ApiResult<()> {
+    pub fn validate(self, fields: [&str; 2]) -> ApiResult<()> {
         let [port_field, path_field] = fields;
         if self.port == Some(0) {
             return Err(ApiError::field(port_field, "expected a port from 1 to 65535"));
@@ -37,7 +37,7 @@ impl EndpointOverrides<'_> {
 
 /// The probe for an instance; `None` if it has no known plaintext HTTP port. `suffix` is added to a path that comes from
 /// the registration, and selects a health group such as `/readiness`.
-pub(crate) fn health_probe(instance: &Instance, overrides: EndpointOverrides<'_>, suffix: &str) -> Option<HttpProbe> {
+pub fn health_probe(instance: &Instance, overrides: EndpointOverrides<'_>, suffix: &str) -> Option<HttpProbe> {
     let primary = instance.primary();
     let record = instance.record();
     let of_eureka = (primary.protocol == Some(ClientProtocol::Eureka)).then(|| eureka_endpoint(&record));

@@ -11,25 +11,28 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_transport::{ApiError, ApiResult};
 
 pub(crate) use orana_api::MASK;
-pub(crate) use orana_core::is_secret_name;
+pub use orana_core::is_secret_name;
 
 /// They end the name in a line.
 const SEPARATORS: [char; 3] = ['=', ':', '>'];
 
-pub(crate) fn sees_config_secrets(caller: &Caller, id: &ConfigId) -> bool {
+/// Whether the caller may see the secrets in a config.
+pub fn sees_config_secrets(caller: &Caller, id: &ConfigId) -> bool {
     caller.sees_secrets(|reader| id.is_visible(&[], reader))
 }
 
-pub(crate) fn sees_service_secrets(caller: &Caller, service: &Service) -> bool {
+/// Whether the caller may see the secrets in the URLs and metadata of a service.
+pub fn sees_service_secrets(caller: &Caller, service: &Service) -> bool {
     caller.sees_secrets(|reader| service.is_visible(reader))
 }
 
-pub(crate) fn sees_node_secrets(caller: &Caller, path: &str) -> bool {
+/// Whether the caller may see the secrets in a ZooKeeper node.
+pub fn sees_node_secrets(caller: &Caller, path: &str) -> bool {
     caller.sees_secrets(|reader| reader.sees(PUBLIC_NAMESPACE, path))
 }
 
 /// Leaves out the parameters of a URL in the name of a node, if they may have a secret.
-pub(crate) fn mask_node_name(name: &str) -> String {
+pub fn mask_node_name(name: &str) -> String {
     if name.contains("%40") || name.contains('@') {
         return MASK.to_owned();
     }
@@ -57,12 +60,12 @@ fn has_password(text: &str) -> bool {
 }
 
 /// Whether a parameter or an entry of metadata needs the mask.
-pub(crate) fn is_secret_entry(name: &str, value: &str) -> bool {
+pub fn is_secret_entry(name: &str, value: &str) -> bool {
     is_secret_name(name) || has_password(value)
 }
 
 /// Formats a Dubbo URL. Without `sees_secrets`, its credentials and secret parameters are masked.
-pub(crate) fn mask_url(url: &ServiceUrl, sees_secrets: bool) -> String {
+pub fn mask_url(url: &ServiceUrl, sees_secrets: bool) -> String {
     if sees_secrets {
         return url.full_text();
     }
@@ -102,7 +105,7 @@ fn continues_secret(named: &str, line: &str) -> bool {
 }
 
 /// Masks the value of each line that mentions a secret or has a URL with a user, and the lines that continue it.
-pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
+pub fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
     if sees_secrets {
         return text.into();
     }
@@ -126,12 +129,12 @@ pub(crate) fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
 }
 
 /// Like [`mask_text`], for the reason why a client has rejected a config. A parser may quote the content.
-pub(crate) fn mask_reason(reason: &str, sees_secrets: bool) -> String {
+pub fn mask_reason(reason: &str, sees_secrets: bool) -> String {
     mask_text(reason, sees_secrets).trim_end().to_owned()
 }
 
 /// Like [`mask_text`], for content that a client may save. Lines without a secret keep their exact bytes.
-pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> ContentBytes {
+pub fn mask_content(content: &ContentBytes, sees_secrets: bool) -> ContentBytes {
     if sees_secrets {
         return content.clone();
     }
@@ -160,7 +163,7 @@ pub(crate) fn mask_content(content: &ContentBytes, sees_secrets: bool) -> Conten
 ///
 /// # Errors
 /// If a secret in `before` would be replaced by its mask.
-pub(crate) fn check_masks(key: &str, before: &str, after: &str) -> ApiResult<Option<Message>> {
+pub fn check_masks(key: &str, before: &str, after: &str) -> ApiResult<Option<Message>> {
     let known: HashSet<&str> = masked_lines(before).map(|(_, line)| line).collect();
     let added = Vec::from_iter(masked_lines(after).filter(|(_, line)| !known.contains(line)));
     let describe = |(number, _): &(usize, &str)| {

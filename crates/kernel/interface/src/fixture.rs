@@ -1,18 +1,22 @@
-//! A state for the tests of this crate.
+//! Example registries for tests.
 
-use orana_catalog::View;
+#![allow(clippy::expect_used, reason = "only tests use this module")]
+
+use orana_catalog::UnrestrictedView;
 use orana_core::{ServiceUrl, Timestamp};
 use orana_state::{AclEntry, Command, CommandAction, LogEntry, NodeLifetime, State, WriteOp};
 
 /// A persistent node of the tree.
-pub(crate) struct FixtureNode {
-    pub(crate) path: String,
-    pub(crate) data: Option<Vec<u8>>,
+pub struct FixtureNode {
+    /// Its absolute path.
+    pub path: String,
+    /// Its content.
+    pub data: Option<Vec<u8>>,
 }
 
 impl FixtureNode {
     /// The node of a provider, consumer or rule with this URL.
-    pub(crate) fn of_url(text: &str) -> FixtureNode {
+    pub fn of_url(text: &str) -> FixtureNode {
         let url = ServiceUrl::parse(text).expect("a URL");
         let interface = url.path().expect("an interface");
         let category = url.parameter("category").unwrap_or("providers");
@@ -24,12 +28,12 @@ impl FixtureNode {
 }
 
 /// The view of a registry with these URLs of providers, consumers and rules.
-pub(crate) fn view_of(urls: &[&str]) -> View {
+pub fn view_of(urls: &[&str]) -> UnrestrictedView {
     view_of_nodes(urls.iter().map(|text| FixtureNode::of_url(text)))
 }
 
 /// The view of a registry with these nodes and their parents.
-pub(crate) fn view_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) -> View {
+pub fn view_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) -> UnrestrictedView {
     let create = |node: FixtureNode| {
         Command::of_server(CommandAction::Write(WriteOp::CreateWithParents {
             path: node.path.into(),
@@ -45,5 +49,5 @@ pub(crate) fn view_of_nodes(nodes: impl IntoIterator<Item = FixtureNode>) -> Vie
         at: Timestamp::from_millis(1),
         commands: nodes.into_iter().map(create).collect(),
     });
-    View::of_state(state)
+    UnrestrictedView::of_state(state)
 }

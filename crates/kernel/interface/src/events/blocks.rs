@@ -7,7 +7,7 @@ use std::ops::Range;
 use orana_core::Timestamp;
 use orana_state::InstanceEvent;
 
-use super::StoredEvent;
+use super::store::StoredEvent;
 
 /// A block ends with the first entry that reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;

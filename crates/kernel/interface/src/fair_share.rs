@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use orana_state::AccountId;
 
 /// Who pays for an item, and how much.
-pub(crate) struct Charge<'n> {
+pub struct Charge<'n> {
     /// All items without an account count as those of one account.
     pub(crate) account: Option<AccountId>,
     pub(crate) namespace: &'n str,
@@ -15,14 +15,14 @@ pub(crate) struct Charge<'n> {
 
 /// Shares a queue that is filled while the state is locked, when there is no time to reorder it.
 #[derive(Default)]
-pub(crate) struct QueueShares {
+pub struct QueueShares {
     total: usize,
     by_account: BTreeMap<Option<AccountId>, usize>,
 }
 
 impl Charge<'_> {
     /// For a limit that counts items.
-    pub(crate) fn one(account: Option<AccountId>, namespace: &str) -> Charge<'_> {
+    pub fn one(account: Option<AccountId>, namespace: &str) -> Charge<'_> {
         Charge {
             account,
             namespace,
@@ -33,18 +33,19 @@ impl Charge<'_> {
 
 impl QueueShares {
     /// An account must leave as much room as it has taken, so on its own it can fill half of the queue.
-    pub(crate) fn has_room(&self, account: Option<AccountId>, limit: usize) -> bool {
+    pub fn has_room(&self, account: Option<AccountId>, limit: usize) -> bool {
         self.total + self.by_account.get(&account).unwrap_or(&0) < limit
     }
 
-    pub(crate) fn add(&mut self, account: Option<AccountId>, size: usize) {
+    /// Charges `size` to an account.
+    pub fn add(&mut self, account: Option<AccountId>, size: usize) {
         self.total += size;
         *self.by_account.entry(account).or_default() += size;
     }
 }
 
 /// Orders the positions of items so that their owners take turns. In a tie, the lower position wins.
-pub(crate) fn turn_order<K: Ord>(
+pub fn turn_order<K: Ord>(
     positions: impl Iterator<Item = usize>,
     owner_and_size: impl Fn(usize) -> (K, usize),
 ) -> impl Iterator<Item = usize> {
@@ -72,7 +73,7 @@ fn fair_order(charges: &[Charge<'_>]) -> impl Iterator<Item = usize> {
 }
 
 /// Lets the payers take turns. The items of one account in one namespace keep their order.
-pub(crate) fn take_turns<T>(items: Vec<T>, charge_of: impl Fn(&T) -> Charge<'_>) -> Vec<T> {
+pub fn take_turns<T>(items: Vec<T>, charge_of: impl Fn(&T) -> Charge<'_>) -> Vec<T> {
     let order = Vec::from_iter(fair_order(&Vec::from_iter(items.iter().map(charge_of))));
     let mut items = Vec::from_iter(items.into_iter().map(Some));
     order
@@ -82,7 +83,7 @@ pub(crate) fn take_turns<T>(items: Vec<T>, charge_of: impl Fn(&T) -> Charge<'_>)
 }
 
 /// Drops the last items of the largest payers until the sizes fit into `limit`. The others keep their order.
-pub(crate) fn truncate_fairly<T>(items: &mut Vec<T>, limit: usize, charge_of: impl Fn(&T) -> Charge<'_>) {
+pub fn truncate_fairly<T>(items: &mut Vec<T>, limit: usize, charge_of: impl Fn(&T) -> Charge<'_>) {
     let charges = Vec::from_iter(items.iter().map(charge_of));
     if charges.iter().map(|charge| charge.size).sum::<usize>() <= limit {
         return;
@@ -96,7 +97,7 @@ pub(crate) fn truncate_fairly<T>(items: &mut Vec<T>, limit: usize, charge_of: im
 }
 
 /// Keeps `limit` items with each key, shared among their accounts. Returns the number of the others.
-pub(crate) fn truncate_each<T, K: Ord>(
+pub fn truncate_each<T, K: Ord>(
     items: &mut Vec<T>,
     limit: usize,
     key_of: impl Fn(&T) -> K,

@@ -1,0 +1,155 @@
+//! The records of features, as one caller may read them. Each record type states who may see it, so no reader has to.
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_core::Timestamp;
+use orana_member::simulation::{self, Bug};
+use orana_state::registration::PUBLIC_NAMESPACE;
+use orana_state::system::RecordRef;
+use orana_state::{AccountId, CorruptRecord, LeaseId, Permission, Record, State, StoredRecord, Zxid};
+
+use crate::catalog::Catalog;
+use crate::config::ConfigId;
+use crate::service::ServiceTable;
+
+/// A record type that a feature stores.
+pub trait FeatureRecord: Record {
+    /// Whether `caller` may read the record with this key and these encoded bytes. `records` can tell which configs the
+    /// caller sees.
+    fn is_visible(records: &Records, caller: &Caller, key: &[&str], data: &[u8]) -> bool;
+}
+
+/// The records and the audit log that a caller may read. It keeps a copy of the state, so drop it after the request.
+#[derive(Clone)]
+pub struct Records {
+    pub(super) state: State,
+    /// `None` for the server itself.
+    pub(super) reader: Option<Caller>,
+    /// Without the services, a rule that the caller sees only through its service is hidden.
+    services: Option<Arc<ServiceTable>>,
+}
+
+impl Catalog {
+    /// The records that the caller may read. Unlike [`Catalog::view`], this does not wait for the services to be built.
+    pub fn records(&self, caller: &Caller) -> Records {
+        let mut records = self.unrestricted_records();
+        records.limit_to(caller.clone());
+        records
+    }
+
+    /// The records of all accounts, for the kernel.
+    pub fn unrestricted_records(&self) -> Records {
+        Records::unrestricted(self.member.clone_state(), None)
+    }
+}
+
+impl Records {
+    pub(super) fn unrestricted(state: State, services: Option<Arc<ServiceTable>>) -> Records {
+        Records {
+            state,
+            reader: None,
+            services,
+        }
+    }
+
+    pub(super) fn limit_to(&mut self, caller: Caller) {
+        self.reader = Some(caller);
+    }
+
+    /// The caller, if some services or configs are hidden from it.
+    pub(super) fn viewer(&self) -> Option<&Caller> {
+        let is_limited = |caller: &&Caller| !caller.sees_everything() && !simulation::has_bug(Bug::UnfilteredView);
+        self.reader.as_ref().filter(is_limited)
+    }
+
+    /// The latest command that these records contain.
+    pub fn revision(&self) -> Zxid {
+        self.state.zxid()
+    }
+
+    /// Whether the caller's scopes include the config, or the service whose rule it is. Nothing is audited.
+    pub fn shows_config(&self, id: &ConfigId) -> bool {
+        let Some(caller) = self.viewer() else {
+            return true;
+        };
+        let through_service = |table: &Arc<ServiceTable>| {
+            let mut services = table.named_by_rule(id);
+            services.retain(|service| service.is_visible(caller));
+            id.is_visible(&services, caller)
+        };
+        id.is_visible(&[], caller) || self.services.as_ref().is_some_and(through_service)
+    }
+
+    /// Whether a ZooKeeper ACL hides the content of a config from the caller.
+    pub fn is_protected(&self, id: &ConfigId) -> bool {
+        self.is_bound_by_acls() && id.is_protected(&self.state)
+    }
+
+    /// Whether a ZooKeeper ACL hides the instances in a directory from the caller.
+    pub fn is_protected_directory(&self, namespace: &str, path: &str) -> bool {
+        let directory = || self.state.node(path).filter(|_| namespace == PUBLIC_NAMESPACE);
+        self.is_bound_by_acls() && directory().is_some_and(|directory| !directory.permits(Permission::Read, &[]))
+    }
+
+    fn is_bound_by_acls(&self) -> bool {
+        self.reader.as_ref().is_some_and(|caller| !caller.overrides_acls())
+    }
+
+    fn shows<R: FeatureRecord>(&self, key: &[&str], data: &[u8]) -> bool {
+        let reader = self.reader.as_ref();
+        reader.is_none_or(|caller| R::is_visible(self, caller, key, data))
+    }
+
+    /// Reads a record. `None` if there is none, or if the caller may not see it.
+    ///
+    /// # Errors
+    /// If the record is malformed or has another version.
+    pub fn get<R: FeatureRecord>(&self, key: &[&str]) -> Result<Option<StoredRecord<R>>, CorruptRecord> {
+        match self.entry::<R>(key) {
+            Some(_) => R::load(&self.state, key),
+            None => Ok(None),
+        }
+    }
+
+    /// Like [`Records::get`], without decoding the record.
+    pub fn entry<R: FeatureRecord>(&self, key: &[&str]) -> Option<RecordRef<'_>> {
+        let record = self.state.record(R::AREA, key)?;
+        self.shows::<R>(key, record.data).then_some(record)
+    }
+
+    /// The visible records of a type whose key is one name, in no order.
+    pub fn entries<R: FeatureRecord>(&self) -> impl Iterator<Item = RecordRef<'_>> {
+        let records = self.state.records(R::AREA, &[]);
+        records.filter(|record| self.shows::<R>(&[record.name], record.data))
+    }
+
+    /// The visible records of a type whose key is a namespace and a name, each with its namespace, in no order.
+    pub fn entries_by_namespace<R: FeatureRecord>(&self) -> impl Iterator<Item = (&str, RecordRef<'_>)> {
+        self.state.record_names(R::AREA, &[]).flat_map(move |namespace| {
+            let records = self.state.records(R::AREA, &[namespace]);
+            let visible = records.filter(move |record| self.shows::<R>(&[namespace, record.name], record.data));
+            visible.map(move |record| (namespace, record))
+        })
+    }
+
+    /// The number of records of a type whose key is one name, including hidden ones, for a limit that all accounts share.
+    pub fn count_all<R: FeatureRecord>(&self) -> usize {
+        self.state.record_names(R::AREA, &[]).count()
+    }
+
+    /// The account that pays for a lease. Its ID is a hash, which serves to share limits fairly.
+    pub fn lease_account(&self, lease: LeaseId) -> Option<AccountId> {
+        self.state.lease_account(lease)
+    }
+
+    /// The account of the first of these leases that has one.
+    pub fn account_of_leases(&self, leases: impl IntoIterator<Item = LeaseId>) -> Option<AccountId> {
+        self.state.account_of_leases(leases)
+    }
+
+    /// When the last backup of the cluster was taken.
+    pub fn last_backup_at(&self) -> Option<Timestamp> {
+        self.state.last_backup_at()
+    }
+}
