@@ -1,6 +1,6 @@
 //! Users, the first administrator, and sessions.
-#![expect(clippy::disallowed_methods, reason = "for administrators, or the caller's account")]
 
+mod audit_log;
 pub(crate) mod audit_stream;
 mod bindings;
 mod groups;
@@ -21,6 +21,7 @@ use orana_api::message;
 use orana_core::Secret;
 use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_kernel::search_words::SearchWords;
+use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
@@ -28,7 +29,6 @@ use orana_transport::{ApiError, ApiResult};
 
 use self::bindings::{BindingChange, describe_bindings, describe_role};
 use crate::Operations;
-use crate::operations::record_change;
 
 const MIN_PASSWORD_CHARS: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1024;
@@ -103,7 +103,7 @@ impl Operations {
             ))
         });
         let users = users.await?;
-        let selected = self.pages(&request).describing(&users, describe_user)?;
+        let selected = self.kernel.pages(&request).describing(&users, describe_user)?;
         Ok(UserList {
             page: selected.page,
             users: selected.rows,
@@ -211,7 +211,7 @@ impl Operations {
         let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
         user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, key) = self.set_password(user, request.password, None).await?;
-        self.member.check_writable()?;
+        self.kernel.members().check_writable()?;
         // Of two requests with the same secret, only one can remove the file.
         std::fs::remove_file(&setup.path).map_err(|_| wrong_secret())?;
         self.store_account(caller, AuditEvent::SetupCompleted, None, &user, vec![user.save()])
@@ -226,7 +226,7 @@ impl Operations {
     /// Describes the caller, and extends its session.
     pub async fn session(self: &Arc<Self>, caller: &Caller, request: GetSession) -> ApiResult<Session> {
         let session = self.verify_session_token(caller, request.session_token.as_ref());
-        let rejection = caller.role().and(self.member.check_writable().err());
+        let rejection = caller.role().and(self.kernel.members().check_writable().err());
         Ok(Session {
             name: caller.account().map(|account| account.name.clone()),
             role: caller.role().map(describe_role),
@@ -399,7 +399,7 @@ impl Operations {
         name: &str,
         writes: Vec<RecordWrite>,
     ) -> ApiResult<()> {
-        match self.commit(caller, note, record_change(writes)).await? {
+        match self.kernel.commit(caller, note, record_change(writes)).await? {
             Ok(_) => Ok(()),
             Err(RejectionReason::BadVersion) => Err(ApiError::conflict(message!(
                 AccountExists,

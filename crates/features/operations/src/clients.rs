@@ -26,6 +26,7 @@ use std::time::Instant;
 use orana_access::Caller;
 use orana_api::clients::{ClientList, ListClients};
 use orana_catalog::{ClientScope, View};
+use orana_kernel::Blocking;
 use orana_kernel::search_words::SearchWords;
 use orana_transport::ApiResult;
 
@@ -38,7 +39,7 @@ pub(crate) use self::table::{ClientTable, KnownClient};
 impl Operations {
     /// Lists the clients of all members. A caller with scopes gets those that use something within them.
     pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> ApiResult<ClientList> {
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         self.with_clients(caller, ClientScope::All, move |table, _, _| {
             let namespace = request.namespace.as_deref();
             let words = SearchWords::new(request.q.as_deref());
@@ -72,11 +73,11 @@ impl Operations {
         work: impl FnOnce(ClientTable, &View, &Caller) -> ApiResult<T> + Send + 'static,
     ) -> ApiResult<T> {
         // The view is older than the reports, so a client that was current counts as current.
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let settled_revision = self.revision_clock.settled(Instant::now());
         let mut responses = self.catalog.clients(scope).await;
         for response in &mut responses {
-            response.address = self.member_name(&response.address);
+            response.address = self.kernel.members().name_of(&response.address);
         }
         let caller = caller.clone();
         self.blocking(move |_| {

@@ -1,5 +1,6 @@
 //! Configs: editing, validation, history, import and export, and rollouts.
 
+mod audit_entries;
 mod canary;
 mod changed_lines;
 mod changes;
@@ -19,6 +20,7 @@ mod undo;
 mod validation;
 mod versions;
 
+pub(crate) use audit_entries::{AuditSearch, describe_change, describe_change_row};
 pub(crate) use canary::open_canary_releases;
 pub(crate) use changed_lines::ChangedLines;
 pub(crate) use config_table::ConfigTableCache;

@@ -2,8 +2,6 @@
 //! them.
 
 mod deliveries;
-mod member_log;
-mod recent_log;
 mod timeline;
 
 use std::sync::Arc;
@@ -12,17 +10,14 @@ use orana_access::Caller;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
 use orana_api::{Side, TextList};
 use orana_core::percent;
-use orana_kernel::events::{EventQuery, StoredEvent, join_entries};
-use orana_kernel::fair_share::truncate_fairly;
+use orana_kernel::events::{EventQuery, StoredEvent};
 use orana_member::wall_time;
-use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{ChangeOrigin, InstanceEvent, Permission, State};
+use orana_state::{ChangeOrigin, InstanceEvent};
 use orana_transport::ApiResult;
 
 use crate::Operations;
 
-pub(crate) use deliveries::{DeliveriesQuery, DeliveryLog};
-pub(crate) use member_log::{MemberEventsQuery, MemberLog, Standing};
+pub(crate) use deliveries::DeliveryTracker;
 pub(crate) use timeline::type_of_change;
 
 /// Whether an instance went without a deregistration. A client that closes its own session or lease has not crashed.
@@ -106,25 +101,10 @@ fn namespace_of(text: &str) -> Option<String> {
     }
 }
 
-/// Whether an ACL hides the instances in a directory.
-fn is_protected(state: &State, namespace: &str, path: &str) -> bool {
-    let directory = state.node(path).filter(|_| namespace == PUBLIC_NAMESPACE);
-    directory.is_some_and(|directory| !directory.permits(Permission::Read, &[]))
-}
-
-/// A drain covers an address, and anyone can register there. That must not reveal the account and the host of another
-/// team's pipeline.
-fn hide_drain_author(entry: &mut StoredEvent<String>, viewer: &str) {
-    let [user, ..] = &entry.client;
-    if matches!(entry.event, InstanceEvent::Drained | InstanceEvent::Restored) && user != viewer {
-        entry.client = Default::default();
-    }
-}
-
 impl Operations {
     /// Lists the newest entries of the event log.
     pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> ApiResult<EventList> {
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let now = wall_time();
         let subject = request.subject.as_deref().unwrap_or_default();
         let query = EventQuery {
@@ -135,76 +115,17 @@ impl Operations {
             limit: pages.size()?,
             ..EventQuery::default()
         };
-        let selected = pages.describing(&self.search_events(caller, query).await, describe)?;
+        let selected = pages.describing(&self.kernel.search_events(caller, query).await, describe)?;
         Ok(EventList {
             page: selected.page,
             entries: selected.rows,
         })
     }
-
-    /// The entries of all members that the caller may see, the newest one first.
-    #[expect(clippy::disallowed_methods, reason = "reads only ACLs")]
-    pub(crate) async fn search_events(&self, caller: &Caller, mut query: EventQuery) -> Vec<StoredEvent<String>> {
-        query.scopes = caller
-            .reading_bindings()
-            .map(|binding| binding.scopes.clone())
-            .collect();
-        let limit = query.limit;
-        let is_shared = query.limit_of_a_share.is_some();
-        // Each member records the events of the replicated log, so the others only fill the gaps of this one.
-        let mut entries = Vec::from_iter(self.member.ask(&query).await.partial().flatten());
-        entries.retain(|entry| caller.sees(&entry.namespace, &entry.directory));
-        if !caller.overrides_acls() {
-            let state = self.member.clone_state();
-            entries.retain(|entry| !is_protected(&state, &entry.namespace, &entry.directory));
-        }
-        let mut entries = join_entries(entries);
-        if is_shared {
-            truncate_fairly(&mut entries, limit, StoredEvent::charge);
-        } else {
-            entries.truncate(limit);
-        }
-        if !caller.sees_everything() {
-            entries
-                .iter_mut()
-                .for_each(|entry| hide_drain_author(entry, caller.name()));
-        }
-        entries
-    }
 }
 
 #[cfg(test)]
 mod tests {
-    use orana_kernel::events::StoredEvent;
-
     use super::*;
-
-    #[test]
-    fn only_its_author_sees_who_drained() {
-        for (event, viewer, expected) in [
-            (InstanceEvent::Drained, "ann", "ann"),
-            (InstanceEvent::Drained, "eve", ""),
-            (InstanceEvent::Restored, "eve", ""),
-            (InstanceEvent::Registered, "eve", "ann"),
-        ] {
-            let mut entry = StoredEvent {
-                revision: 1,
-                at: orana_core::Timestamp::UNIX_EPOCH,
-                event,
-                namespace: PUBLIC_NAMESPACE.to_owned(),
-                directory: "/services/shop".to_owned(),
-                version: String::new(),
-                group: String::new(),
-                host: "h".to_owned(),
-                port: 1,
-                client: ["ann", "ann", "ann"].map(str::to_owned),
-                origin: ChangeOrigin::Log,
-                account: None,
-            };
-            hide_drain_author(&mut entry, viewer);
-            assert_eq!(entry.client, [expected; 3], "{event:?} {viewer}");
-        }
-    }
 
     #[test]
     fn the_id_of_a_service_stands_for_its_directory() {

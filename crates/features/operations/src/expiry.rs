@@ -1,5 +1,4 @@
 //! Ends the things that have a time: drains, temporary changes, and records that are no longer needed.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,6 +7,7 @@ use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::{Blocking, record_change};
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
@@ -16,7 +16,6 @@ use orana_transport::{ApiError, ApiResult};
 use crate::Operations;
 use crate::configs::{drafts, plan_undo};
 use crate::deployments::{DrainRecord, drain_id, end_of_drain};
-use crate::operations::record_change;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const ROUNDS_PER_MINUTE: u64 = 120;
@@ -59,7 +58,7 @@ impl Operations {
             self.deregistrations.prune(&drains, revision);
             self.revision_clock.record(revision.0, Instant::now());
             let now = self.member.expiry_time();
-            let is_in_charge = self.member.is_leader() && self.member.has_quorum();
+            let is_in_charge = self.kernel.members().is_in_charge();
             if is_in_charge && let Err(error) = self.end_changes(&drains, now).await {
                 tracing::debug!(%error, "cannot end a drain or a temporary change; retrying");
             }
@@ -130,8 +129,9 @@ impl Operations {
     async fn revert(&self, timer: &Timer) -> ApiResult<()> {
         let mut plan = ConfigPlan::default();
         let (event, account) = {
-            let state = self.member.clone_state();
-            let undo = plan_undo(&state, timer.created, AuditEvent::ChangeReverted)?;
+            let view = self.catalog.unrestricted_view().await?;
+            let state = view.state().clone();
+            let undo = plan_undo(&view, timer.created, AuditEvent::ChangeReverted)?;
             undo.add_to(&mut plan, &state, &[], Author::Server)?;
             (
                 undo.event,

@@ -204,7 +204,7 @@ impl Operations {
     /// # Errors
     /// If the server stops.
     pub async fn change_filter(&self, caller: &Caller, subject: &ChangeSubject) -> ApiResult<ChangeFilter> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let mut filter = ChangeFilter::default();
         filter.add(ChangeKey::Settings);
         match subject {
@@ -233,7 +233,6 @@ impl Operations {
     }
 
     /// The revision of the last write that passes the filter; 0 if this member has applied none since its start.
-    #[expect(clippy::disallowed_methods, reason = "reads only a revision")]
     pub fn last_change(&self, filter: &ChangeFilter) -> i64 {
         let latest = self.last_changes.latest(filter);
         if !filter.has_audit_log {

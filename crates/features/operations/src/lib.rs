@@ -10,12 +10,9 @@
 //! the audit log are in the replicated state. Each member has its own event log and statistics, and `members.rs` joins
 //! them.
 
-// A read that is not limited to the caller must name its filter; see this crate's `clippy.toml`.
-#![cfg_attr(test, allow(clippy::disallowed_methods))]
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
 mod accounts;
-mod audit;
 mod clients;
 mod configs;
 mod deployments;
@@ -27,7 +24,6 @@ mod limits;
 mod members;
 mod metric_history;
 mod operations;
-mod provisional;
 mod routes;
 mod self_check;
 mod server_problems;
@@ -38,7 +34,6 @@ mod traffic;
 mod tree;
 mod webhooks;
 
-pub use audit::AuditStreamPage;
 pub use configs::ConfigPreload;
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;

@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use orana_access::{Caller, FairQueue, JobPermit, StreamLimit};
-use orana_transport::{ApiError, ApiResult};
+use orana_access::{FairQueue, StreamLimit};
 
 /// The queues of one server, each with one lane per [`Caller::name`].
 pub(crate) struct OperationLimits {
@@ -35,10 +34,4 @@ impl Default for OperationLimits {
             surveys: FairQueue::new(2),
         }
     }
-}
-
-/// Waits until an operation of this caller may run.
-pub(crate) async fn wait_for_turn(queue: &FairQueue, caller: &Caller) -> ApiResult<JobPermit> {
-    let permit = queue.acquire(caller.name().to_owned()).await;
-    permit.map_err(ApiError::internal)
 }

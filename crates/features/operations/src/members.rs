@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_access::{Caller, ProtocolKind};
+use orana_access::Caller;
 use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
-use orana_catalog::{ClientScope, describe_member_role, describe_state_check};
-use orana_kernel::events::EventQuery;
+use orana_catalog::{describe_member_role, describe_state_check};
+use orana_kernel::Blocking;
 use orana_member::{MemberQuery, MemberSummary, QueryEncoding, wall_time};
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::events::{DeliveriesQuery, MemberEventsQuery};
 use crate::metric_history::HistoryQuery;
 use crate::sites::{FollowersQuery, LinkStatusQuery};
 use crate::traffic::SeriesQuery;
@@ -52,14 +51,7 @@ impl MemberQuery for LoadQuery {
 
 impl Operations {
     pub(crate) fn answer_members(self: &Arc<Self>) {
-        let member = &self.member;
-        member.answer(self, |this, query: EventQuery| Ok(this.event_log.search(&query)));
-        member.answer(self, |this, DeliveriesQuery(revisions)| {
-            Ok(this.deliveries.find(&revisions))
-        });
-        member.answer(self, |this, MemberEventsQuery| {
-            Ok(this.member_log.events(&this.own_name()))
-        });
+        let member = self.kernel.members();
         member.answer(self, |this, query: SeriesQuery| Ok(this.statistics.query(&query)));
         member.answer(self, |this, LinkStatusQuery| Ok(this.link_statuses()));
         member.answer(self, |this, FollowersQuery(drain)| {
@@ -67,21 +59,19 @@ impl Operations {
         });
         member.answer(self, |this, LoadQuery| Ok(this.load()));
         member.answer(self, |this, HistoryQuery(id)| {
-            Ok((this.member.status().member.to_string() == id).then(|| this.own_history()))
+            Ok((this.kernel.members().own_status().member.to_string() == id).then(|| this.own_history()))
         });
     }
 
     /// Lists the members with their load.
-    #[expect(clippy::disallowed_methods, reason = "reads only the time of the last backup")]
-    pub async fn cluster_health(self: &Arc<Self>, _: &Caller, _: GetClusterHealth) -> ApiResult<ClusterHealth> {
+    pub async fn cluster_health(self: &Arc<Self>, caller: &Caller, _: GetClusterHealth) -> ApiResult<ClusterHealth> {
         let members = self.describe_members().await;
-        let last_backup_at = self
-            .blocking(|operations| Ok(operations.member.clone_state().last_backup_at()))
-            .await?;
+        let records = self.kernel.records(caller);
+        let last_backup_at = self.blocking(move |_| Ok(records.last_backup_at())).await?;
         Ok(ClusterHealth {
-            revision: self.revision(),
-            quorum: self.member.has_quorum(),
-            member: self.member.status().member.to_string(),
+            revision: self.kernel.revision(),
+            quorum: self.kernel.members().has_quorum(),
+            member: self.kernel.members().own_status().member.to_string(),
             problems: self.problems_of(&members),
             last_backup_at,
             members,
@@ -89,7 +79,7 @@ impl Operations {
     }
 
     pub(crate) async fn describe_members(&self) -> Vec<MemberHealth> {
-        let (report, loads) = tokio::join!(self.member.cluster_report(), self.member.ask(&LoadQuery));
+        let (report, loads) = tokio::join!(self.kernel.members().report(), self.kernel.members().ask(&LoadQuery));
         // The load of a silent member has no values, which the API shows as unknown.
         let loads = Vec::from_iter(loads.partial());
         let describe = |member: &MemberSummary| {
@@ -100,7 +90,7 @@ impl Operations {
                 state: state_of(member),
                 role: describe_member_role(member.role),
                 address: member.addresses.peer.clone(),
-                name: self.member_name(&member.addresses.peer),
+                name: self.kernel.members().name_of(&member.addresses.peer),
                 lag: member.lag,
                 version: member.version.clone(),
                 connections: member.load.map(|load| load.connections),
@@ -111,43 +101,19 @@ impl Operations {
         report.members.iter().map(describe).collect()
     }
 
-    /// A server without other members has no address for them, so that of its HTTP port stands for it.
-    pub(crate) fn member_name(&self, peer_address: &str) -> String {
-        let port = self
-            .config
-            .ports
-            .iter()
-            .find(|port| port.protocol == ProtocolKind::Http);
-        match port {
-            Some(port) if peer_address.is_empty() => port.address.to_string(),
-            _ => peer_address.to_owned(),
-        }
-    }
-
-    /// [`Operations::member_name`] of this member.
-    pub(crate) fn own_name(&self) -> String {
-        let id = self.member.status().member;
-        let own = self
-            .member
-            .members()
-            .into_iter()
-            .find(|(report, _)| report.member == id);
-        self.member_name(&own.map(|(_, addresses)| addresses.peer).unwrap_or_default())
-    }
-
     fn load(&self) -> LoadReport {
-        let status = self.member.status();
-        let usage = self.member.state_usage();
-        let slow_flush = self.member.timings().slow_flush(Instant::now());
+        let status = self.kernel.members().own_status();
+        let usage = self.kernel.members().state_usage();
+        let slow_flush = self.kernel.members().timings().slow_flush(Instant::now());
         LoadReport {
             id: status.member.to_string(),
             load: MemberLoad {
                 uptime_ms: Some(status.uptime.as_millis() as u64),
-                leases: Some(self.member.state_stats().leases),
-                watches: Some(self.member.watch_stats().watches),
+                leases: Some(self.kernel.members().state_stats().leases),
+                watches: Some(self.kernel.members().watch_stats().watches),
                 memory_bytes: resident_bytes(),
                 leading_ms: status.leading_for.map(|time| time.as_millis() as u64),
-                clients: Some(self.catalog.own_clients(&ClientScope::Counts).clients.len()),
+                clients: Some(self.kernel.own_client_protocols().len()),
                 state_bytes: Some(usage.bytes),
                 state_limit_bytes: Some(usage.max_bytes).filter(|limit| *limit < u64::MAX),
                 disk_used_bytes: Some(status.disk.log_bytes + status.disk.snapshot_bytes),

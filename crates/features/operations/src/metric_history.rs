@@ -7,8 +7,8 @@ use std::time::Duration;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::cluster::{GetMetricHistory, MemberLoad, MetricHistory, MetricSample};
 use orana_api::{ProblemCode, message};
-use orana_catalog::ClientScope;
 use orana_core::Timestamp;
+use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
 use orana_member::{DurationCounts, MemberQuery, QueryEncoding, wall_time};
 use orana_transport::{ApiError, ApiResult};
@@ -103,16 +103,16 @@ fn sample_between(earlier: &MetricReading, later: &MetricReading, elapsed: Durat
 impl Operations {
     /// Shows the main metrics of one member in the last hour.
     pub async fn metric_history(self: &Arc<Self>, _: &Caller, request: GetMetricHistory) -> ApiResult<MetricHistory> {
-        let own = self.member.status().member.to_string();
+        let own = self.kernel.members().own_status().member.to_string();
         let Some(member) = request.member.filter(|member| *member != own) else {
             return Ok(self.own_history());
         };
-        let members = self.member.members();
+        let members = self.kernel.members().list();
         if !members.iter().any(|(report, _)| report.member.to_string() == member) {
             let cause = message!(UnknownMember, "the cluster has no such member");
             return Err(ApiError::not_found(cause));
         }
-        let answers = self.member.ask(&HistoryQuery(member)).await;
+        let answers = self.kernel.members().ask(&HistoryQuery(member)).await;
         answers.partial().flatten().next().ok_or_else(|| {
             let cause = message!(UnresponsiveMember, "this member is not responding");
             ApiError::new(ProblemCode::Unavailable, cause)
@@ -121,7 +121,7 @@ impl Operations {
 
     pub(crate) fn own_history(&self) -> MetricHistory {
         MetricHistory {
-            member: self.member.status().member.to_string(),
+            member: self.kernel.members().own_status().member.to_string(),
             step_ms: STEP.as_millis() as u64,
             samples: self.samples.0.lock().iter().cloned().collect(),
         }
@@ -143,16 +143,16 @@ impl Operations {
     }
 
     fn read_metrics(&self) -> MetricReading {
-        let report = self.catalog.own_clients(&ClientScope::Counts);
+        let protocols = self.kernel.own_client_protocols();
         let count = |protocol: ProtocolKind| {
-            let clients = report.clients.iter().filter(|client| client.protocol == protocol);
+            let clients = protocols.iter().filter(|one| **one == protocol);
             (protocol.name().to_owned(), clients.count())
         };
         MetricReading {
             at: wall_time(),
             traffic: (self.protocol_load)().traffic,
-            flushes: self.member.timings().flushes.counts(),
-            commits: self.member.timings().commits.counts(),
+            flushes: self.kernel.members().timings().flushes.counts(),
+            commits: self.kernel.members().timings().commits.counts(),
             clients: ProtocolKind::ALL.map(count).into(),
         }
     }

@@ -5,26 +5,18 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_access::{AccessControl, Caller, ProtocolKind, Role};
-use orana_api::timeline::MemberEventKind;
-use orana_api::{ListRequest, ProblemCode};
+use orana_access::{AccessControl, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_core::Secret;
-use orana_kernel::events::EventLog;
-use orana_kernel::paging::PageSelector;
 use orana_kernel::reuse::MAX_REUSE_TIME;
-use orana_member::panic_policy::spawn_blocking;
+use orana_kernel::{Blocking, Kernel, SystemCaller};
+use orana_member::MemberHandle;
 use orana_member::supervisor::Supervisor;
-use orana_member::{MemberHandle, wall_time};
-use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
-use orana_transport::{ApiError, ApiResult};
-use tokio::sync::watch;
 
 use crate::clients::{RevisionClock, SurveyCache};
 use crate::configs::ConfigTableCache;
 use crate::deployments::{Deregistrations, DrainObservations};
-use crate::events::{DeliveryLog, MemberLog, Standing};
+use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
@@ -33,9 +25,6 @@ use crate::server_problems::ProblemStarts;
 use crate::sites::{FollowerContacts, SiteLinks};
 use crate::traffic::rules::RuleCache;
 use crate::traffic::{RateCache, SeriesStore};
-
-/// How often the event log is asked whether it has enough to write.
-const EVENTS_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The settings of the operations.
 pub struct OperationsConfig {
@@ -47,8 +36,6 @@ pub struct OperationsConfig {
     pub dubbo_apply_time: Duration,
     /// The same for all other consumers.
     pub plain_apply_time: Duration,
-    /// The maximum size of the event log on disk.
-    pub event_log_bytes: usize,
     /// The address of the monitor service.
     pub monitor: Option<SocketAddr>,
     /// The base URL of a Prometheus server with the metrics of Dubbo 3.
@@ -73,6 +60,8 @@ pub type ProtocolLoad = Box<dyn Fn() -> ProtocolReport + Send + Sync>;
 /// The operations of one member. Each takes the caller and a request of `orana-api`, and returns its response
 /// or the problem for the client.
 pub struct Operations {
+    /// TEMPORARY
+    pub kernel: Arc<Kernel>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -82,9 +71,7 @@ pub struct Operations {
     pub(crate) trends: TrendHistory,
     pub(crate) problem_starts: ProblemStarts,
     pub(crate) sites: SiteLinks,
-    pub(crate) event_log: Arc<EventLog>,
-    pub(crate) member_log: MemberLog,
-    pub(crate) deliveries: Arc<DeliveryLog>,
+    pub(crate) deliveries: Arc<DeliveryTracker>,
     pub(crate) surveys: SurveyCache,
     pub(crate) revision_clock: RevisionClock,
     pub(crate) statistics: SeriesStore,
@@ -98,28 +85,24 @@ pub struct Operations {
     pub(crate) rates: RateCache,
     pub(crate) last_changes: Arc<LastChanges>,
     pub(crate) limits: OperationLimits,
-    pub(crate) stopping: watch::Receiver<bool>,
 }
 
 impl Operations {
     /// The caller must start the background tasks with [`Operations::spawn_tasks`].
     pub fn new(
+        kernel: Arc<Kernel>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
         protocol_load: ProtocolLoad,
-        stopping: watch::Receiver<bool>,
     ) -> Arc<Operations> {
-        let events = config.directory.join("events");
         let operations = Arc::new(Operations {
             member: catalog.member().clone(),
             samples: SampleRing::default(),
             trends: TrendHistory::default(),
             problem_starts: ProblemStarts::default(),
             sites: SiteLinks::default(),
-            member_log: MemberLog::open(&events),
-            deliveries: Arc::new(DeliveryLog::open(&events)),
-            event_log: Arc::new(EventLog::new(events, config.event_log_bytes)),
+            deliveries: Arc::default(),
             surveys: SurveyCache::default(),
             revision_clock: RevisionClock::default(),
             statistics: SeriesStore::open(config.directory.join("monitor")),
@@ -133,14 +116,13 @@ impl Operations {
             rates: RateCache::default(),
             last_changes: Arc::default(),
             limits: OperationLimits::default(),
+            kernel,
             catalog,
             access,
             config,
             protocol_load,
-            stopping,
         });
         operations.answer_members();
-        operations.member.add_instance_observer(operations.event_log.clone());
         operations.member.add_instance_observer(operations.deliveries.clone());
         operations
             .member
@@ -151,10 +133,8 @@ impl Operations {
     }
 
     /// Spawns the tasks that write events and statistics, expire drains and temporary changes, and sync other sites.
-    pub fn spawn_tasks(self: &Arc<Self>, tasks: &Supervisor) {
-        tasks.spawn_restarting("event-log", self, |operations| async move {
-            operations.write_events().await;
-        });
+    pub fn spawn_tasks(self: &Arc<Self>, system: &SystemCaller, tasks: &Supervisor) {
+        system.spawn(tasks, "delivery-tracking", &self.deliveries, DeliveryTracker::run);
         tasks.spawn_restarting("change-expiry", self, |operations| async move {
             operations.expire().await;
         });
@@ -167,9 +147,7 @@ impl Operations {
         tasks.spawn_restarting("metric-history", self, |operations| async move {
             operations.sample_metrics().await;
         });
-        tasks.spawn_restarting("trend-history", self, |operations| async move {
-            operations.sample_trends().await;
-        });
+        system.spawn(tasks, "trend-history", self, Operations::sample_trends);
         tasks.spawn_restarting("member-problems", self, |operations| async move {
             operations.watch_members().await;
         });
@@ -180,9 +158,7 @@ impl Operations {
                 operations.surveys.prune(Instant::now());
             }
         });
-        tasks.spawn_restarting("webhooks", self, |operations| async move {
-            operations.send_webhooks().await;
-        });
+        system.spawn(tasks, "webhooks", self, Operations::send_webhooks);
         tasks.spawn_restarting("rollouts", self, |operations| async move {
             operations.drive_rollouts().await;
         });
@@ -193,119 +169,13 @@ impl Operations {
     }
 
     async fn flush_at_shutdown(self: Arc<Self>) {
-        self.stopped().await;
+        self.kernel.stopped().await;
         let saved = self.blocking(|operations| {
-            operations.event_log.flush();
-            operations.member_log.record(&[MemberEventKind::Stopped], wall_time());
             operations.statistics.save();
             Ok(())
         });
         if let Err(error) = saved.await {
-            tracing::warn!(%error, "cannot save the event log and the statistics; their latest entries are lost");
+            tracing::warn!(%error, "cannot save the call statistics; their latest entries are lost");
         }
-    }
-
-    /// Completes when the server stops.
-    pub async fn stopped(&self) {
-        // An error means that the server has stopped, too.
-        let _ = self.stopping.clone().wait_for(|stopping| *stopping).await;
-    }
-
-    /// The number of the latest command that this member has applied.
-    pub fn revision(&self) -> i64 {
-        self.catalog.revision()
-    }
-
-    /// Must precede each operation, so that a change is decided on the latest state, also at a follower.
-    ///
-    /// # Errors
-    /// If this member was removed from its cluster, or cannot catch up.
-    pub async fn prepare_request(&self, is_change: bool) -> ApiResult<()> {
-        if let Some(removal) = self.member.removal() {
-            return Err(ApiError::new(ProblemCode::Unavailable, removal));
-        }
-        if is_change && self.member.has_other_members() && self.member.has_quorum() {
-            self.member.catch_up().await?;
-        }
-        Ok(())
-    }
-
-    async fn write_events(self: &Arc<Self>) {
-        loop {
-            let member_events = self.new_member_events();
-            let must_flush = self.event_log.is_due(wall_time());
-            let must_sample = self.deliveries.is_due(Instant::now());
-            if must_flush || must_sample || !member_events.is_empty() {
-                let written = self.blocking(move |operations| {
-                    if !member_events.is_empty() {
-                        operations.member_log.record(&member_events, wall_time());
-                    }
-                    if must_sample {
-                        operations.deliveries.sample(&operations.catalog, &operations.member);
-                    }
-                    if must_flush {
-                        operations.event_log.flush();
-                    }
-                    Ok(())
-                });
-                if let Err(error) = written.await {
-                    tracing::warn!(%error, "cannot write the event log");
-                }
-            }
-            tokio::time::sleep(EVENTS_INTERVAL).await;
-        }
-    }
-
-    fn new_member_events(&self) -> Vec<MemberEventKind> {
-        // The record of a clean shutdown has to be the last one.
-        if *self.stopping.borrow() {
-            return Vec::new();
-        }
-        let is_in_cluster = self.member.has_other_members();
-        let has_quorum = self.member.has_quorum();
-        let is_electing = !has_quorum && !self.member.has_lost_quorum();
-        self.member_log.observe(Standing {
-            is_leader: is_in_cluster && self.member.is_leader(),
-            has_quorum: (is_in_cluster && !is_electing).then_some(has_quorum),
-        })
-    }
-
-    pub(crate) fn pages(&self, request: &impl ListRequest) -> PageSelector {
-        PageSelector::new(request.options(), self.revision())
-    }
-
-    /// Runs work that takes longer than a task may block its thread.
-    pub(crate) async fn blocking<T: Send + 'static>(
-        self: &Arc<Self>,
-        work: impl FnOnce(&Operations) -> ApiResult<T> + Send + 'static,
-    ) -> ApiResult<T> {
-        let operations = self.clone();
-        spawn_blocking(move || work(&operations))
-            .await
-            .map_err(ApiError::internal)?
-    }
-
-    /// Makes a change in the name of the caller. The inner error is the rejection by the state.
-    pub(crate) async fn commit(
-        &self,
-        caller: &Caller,
-        note: AuditNote,
-        change: AuditedChange,
-    ) -> ApiResult<Result<Zxid, RejectionReason>> {
-        let action = CommandAction::Audited(Box::new(AuditedChange {
-            note: Some(note),
-            ..change
-        }));
-        self.member.wait_for_capacity().await;
-        let outcome = self.member.propose(caller.command(action)).await?;
-        Ok(outcome.result.map(|_| outcome.zxid))
-    }
-}
-
-/// A change of records only.
-pub(crate) fn record_change(records: impl Into<Vec<RecordWrite>>) -> AuditedChange {
-    AuditedChange {
-        records: records.into(),
-        ..AuditedChange::default()
     }
 }

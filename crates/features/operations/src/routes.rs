@@ -9,29 +9,13 @@ use orana_access::Role::{Admin, Operator, Reader, Viewer};
 use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
-use orana_core::{BoxFuture, Secret};
+use orana_core::Secret;
 use orana_transport::ApiError;
 use orana_transport::routing::RouteAccess::{AdminOrServerUser, Public, RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
-use orana_transport::routing::{RequestCheck, RequestScope, ResponseHead, Routes, route};
+use orana_transport::routing::{ResponseHead, Routes, route};
 use utoipa_axum::routes;
 
 use crate::Operations;
-
-impl RequestCheck for Operations {
-    fn admit<'a>(
-        &'a self,
-        caller: &'a Caller,
-        scope: &'a RequestScope,
-        is_change: bool,
-    ) -> BoxFuture<'a, Result<(), ApiError>> {
-        Box::pin(async move {
-            self.prepare_request(is_change).await?;
-            self.check_namespaces(caller, &scope.namespaces, &scope.services)
-                .await?;
-            Ok(())
-        })
-    }
-}
 
 impl Operations {
     /// The routes of all operations.

@@ -11,16 +11,17 @@ use orana_api::overview::{
     SelfCheck,
 };
 use orana_api::{Message, message};
-use orana_catalog::{View, configs_of, describe_protocol_kind};
+use orana_catalog::{Records, View, configs_of, describe_protocol_kind};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
+use orana_kernel::audit::AuditQuery;
 use orana_kernel::lookup::services_in;
 use orana_member::wall_time;
 use orana_state::State;
 use orana_transport::ApiResult;
 use orana_wire::zookeeper::data::session_password;
 
-use crate::audit::AuditQuery;
 use crate::{ClientPort, Operations};
 
 const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);
@@ -422,13 +423,13 @@ fn check_imported_sessions(state: &State) -> Option<Diagnostic> {
     ))
 }
 
-fn check_writers(state: &State, caller: &Caller, now: Timestamp) -> Vec<Diagnostic> {
+fn check_writers(records: &Records, now: Timestamp) -> Vec<Diagnostic> {
     let recent = AuditQuery {
         from: Some(now - RECENT_PERIOD),
         limit: MAX_SEARCHED_WRITES,
         ..AuditQuery::default()
     };
-    let writes = recent.search(state, caller, |entry| {
+    let writes = recent.search(records, |entry| {
         let has_rule_url = entry
             .note
             .event
@@ -477,7 +478,6 @@ fn check_releases(view: &View) -> Option<Diagnostic> {
 
 impl Operations {
     /// Shows open ports, defaults in use, and clients that bypass the API.
-    #[expect(clippy::disallowed_methods, reason = "reports counts, and filters the writers")]
     pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> ApiResult<SelfCheck> {
         let policy = self.access.policy();
         let has_administrator = self.has_administrator();
@@ -503,7 +503,7 @@ impl Operations {
                 message!(HintNoAdministrator, "Run `orana user setup NAME`."),
             ));
         }
-        let usage = self.member.state_usage();
+        let usage = self.kernel.members().state_usage();
         if usage.is_nearly_full() {
             let text = message!(
                 CheckStateFull,
@@ -517,7 +517,7 @@ impl Operations {
                 message!(HintStateFull, "Delete data, or raise `max-state-bytes` and the memory."),
             ));
         }
-        if self.member.members().len() < 3 {
+        if self.kernel.members().list().len() < 3 {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Cluster),
                 message!(CheckFewMembers, "The loss of one host stops all writes."),
@@ -541,7 +541,7 @@ impl Operations {
                 message!(HintOpenMonitor, "Restrict access to this port with a firewall."),
             ));
         }
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
             for protocol in &operations.access.policy().plain_logins {
@@ -553,7 +553,7 @@ impl Operations {
                 diagnostics.extend(check_secrets(view.state()));
                 diagnostics.extend(check_imported_sessions(view.state()));
             }
-            diagnostics.extend(check_writers(view.state(), &caller, wall_time()));
+            diagnostics.extend(check_writers(view.records(), wall_time()));
             diagnostics.extend(check_releases(&view));
             diagnostics.sort_by_key(|diagnostic| diagnostic.level);
             Ok(SelfCheck {

@@ -121,7 +121,10 @@ impl Operations {
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
         if !caller.is_guest() && self.access.needs_setup() {
-            problems.push(OpenProblem::new(OpenProblemKind::NoAdministrator, &self.own_name()));
+            problems.push(OpenProblem::new(
+                OpenProblemKind::NoAdministrator,
+                &self.kernel.members().own_name(),
+            ));
         }
         problems
     }
@@ -135,15 +138,15 @@ impl Operations {
 
     fn missing_quorum(&self) -> Option<OpenProblem> {
         // A server without other members has no quorum only if its disk has failed, which is a problem of its own.
-        if !self.member.has_other_members() || self.member.has_quorum() {
+        if !self.kernel.members().has_other_members() || self.kernel.members().has_quorum() {
             return None;
         }
-        let status = self.member.provisional_status();
+        let status = self.kernel.members().provisional_status();
         let registrations = status.map_or(0, |status| status.registrations);
         Some(OpenProblem {
-            count: self.member.minorities_may_register().then_some(registrations),
+            count: self.kernel.members().minorities_may_register().then_some(registrations),
             at: status.map(|status| status.since),
-            ..OpenProblem::new(OpenProblemKind::NoQuorum, &self.own_name())
+            ..OpenProblem::new(OpenProblemKind::NoQuorum, &self.kernel.members().own_name())
         })
     }
 

@@ -32,7 +32,7 @@ pub(crate) async fn service_metrics(
     State(operations): State<Arc<Operations>>,
     Extension(caller): Extension<Caller>,
 ) -> Result<Response, ApiError> {
-    operations.prepare_request(false).await?;
+    operations.kernel.prepare_request(false).await?;
     let metrics = Box::pin(operations.service_metrics(&caller)).await?;
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], render(&metrics)).into_response())
 }

@@ -30,6 +30,7 @@ use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::LinkRecord;
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
@@ -38,7 +39,6 @@ use orana_transport::{ApiError, ApiResult};
 use self::connection::SiteConnection;
 use self::follower::LinkStatus;
 use crate::Operations;
-use crate::operations::record_change;
 
 pub(crate) use self::connection::printable;
 pub(crate) use self::followers::{FollowerContacts, FollowerRecord, FollowersQuery, evaluate};
@@ -171,7 +171,7 @@ impl Operations {
         let mut links = self.describe_links().await?;
         links.iter_mut().for_each(|link| hide_details(link, caller));
         Ok(SiteList {
-            site: self.catalog.site().map(str::to_owned),
+            site: self.kernel.site().map(str::to_owned),
             links,
             followers: self.describe_followers(caller).await,
         })
@@ -181,17 +181,16 @@ impl Operations {
     ///
     /// # Errors
     /// If the link does not work.
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> ApiResult<AddedSite> {
         caller.check_path("*", "/")?;
-        let link = settings::check_link(self.catalog.site(), &request)?;
+        let link = settings::check_link(self.kernel.site(), &request)?;
         let names = self.member.read(LinkRecord::names);
         let replaced = names.contains(&link.name);
         if !replaced && names.len() >= MAX_LINKS {
             let detail = format!("a site can follow at most {MAX_LINKS} others");
             return Err(ApiError::conflict(detail));
         }
-        let warnings = Box::pin(try_link(self.catalog.site().unwrap_or_default(), &link)).await?;
+        let warnings = Box::pin(try_link(self.kernel.site().unwrap_or_default(), &link)).await?;
         let site = link.name.clone();
         let event = if replaced {
             AuditEvent::SiteUpdated { site }
@@ -199,7 +198,7 @@ impl Operations {
             AuditEvent::SiteAdded { site }
         };
         let note = AuditNote::new(event, request.reason.as_deref());
-        self.commit(caller, note, record_change([link.save()])).await??;
+        self.kernel.commit(caller, note, record_change([link.save()])).await??;
         Ok(AddedSite {
             link: self.describe_link(&link.name).await?,
             replaced,
@@ -219,7 +218,7 @@ impl Operations {
         };
         let note = AuditNote::new(event, request.reason.as_deref());
         let removal = record_change([LinkRecord::removal(&link.name)]);
-        self.commit(caller, note, removal).await??;
+        self.kernel.commit(caller, note, removal).await??;
         // If this fails, the leader does it.
         Box::pin(self.clear_removed_link(&link.name)).await?;
         Ok(link)
@@ -231,14 +230,20 @@ impl Operations {
     }
 
     /// All links with the states that the leader knows, sorted by name.
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(crate) async fn describe_links(self: &Arc<Self>) -> ApiResult<Vec<SiteLink>> {
         if self.member.read(LinkRecord::names).is_empty() {
             return Ok(Vec::new());
         }
         let statuses = match self.link_statuses() {
             Some(statuses) => Some(statuses),
-            None => self.member.ask(&LinkStatusQuery).await.partial().flatten().last(),
+            None => self
+                .kernel
+                .members()
+                .ask(&LinkStatusQuery)
+                .await
+                .partial()
+                .flatten()
+                .last(),
         };
         self.blocking(move |operations| {
             let state = operations.member.clone_state();
@@ -248,7 +253,6 @@ impl Operations {
     }
 
     /// The links, if this member leads. For metrics. Blocks.
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub fn followed_links(&self) -> Vec<SiteLink> {
         match self.link_statuses() {
             Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), wall_time()),

@@ -74,7 +74,7 @@ struct TopicStream {
     topics: Vec<WatchedTopic>,
     /// The revision at which the topics were last read.
     revision: Option<i64>,
-    /// [`Operations::provisional_generation`] at that time.
+    /// The generation of the services at that time, if this member had provisional changes.
     generation: Option<u64>,
     refreshed_at: Instant,
     _permit: StreamPermit,
@@ -113,7 +113,7 @@ impl TopicResponse {
 impl WatchedTopic {
     /// The answer at `revision`.
     async fn read(&mut self, operations: &Arc<Operations>, caller: &Caller, revision: i64) -> ApiResult<TopicResponse> {
-        operations.prepare_request(false).await?;
+        operations.kernel.prepare_request(false).await?;
         Ok(match self.topic.clone() {
             Topic::Revision => TopicResponse::Revision { revision },
             Topic::Changes(subject) => {
@@ -176,14 +176,17 @@ impl TopicStream {
         if self.revision.is_some() {
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
-                () = self.operations.stopped() => return None,
+                () = self.operations.kernel.stopped() => return None,
             }
         }
         if !self.caller.is_current() {
             return None;
         }
-        let revision = self.operations.revision();
-        let generation = self.operations.provisional_generation();
+        let revision = self.operations.kernel.revision();
+        let generation = {
+            let kernel = &self.operations.kernel;
+            kernel.members().is_provisional().then(|| kernel.service_generation())
+        };
         let has_provisional_change = std::mem::replace(&mut self.generation, generation) != generation;
         let is_due =
             self.revision != Some(revision) || has_provisional_change || self.refreshed_at.elapsed() > REFRESH_INTERVAL;
@@ -253,7 +256,7 @@ pub fn stream_topics(
     let permit = operations.limits.topic_streams.try_acquire(&caller);
     let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams are open"))?;
     // A greater id is older than a backup that was restored.
-    let first = if last_id > Some(operations.revision()) {
+    let first = if last_id > Some(operations.kernel.revision()) {
         Event::default().event("reset").data("{}")
     } else {
         Event::default().retry(RETRY_DELAY)

@@ -11,6 +11,7 @@ use orana_api::tree::{
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ClientScope, ConfigId, View, read_tree_node, tree_data};
 use orana_core::percent;
+use orana_kernel::Blocking;
 use orana_kernel::masking::sees_node_secrets;
 use orana_kernel::search_words::SearchWords;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -181,7 +182,6 @@ impl<'s> OpenNode<'s> {
         })
     }
 
-    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     fn describe(&self, shown_path: String, table: ClientTable, view: &View, caller: &Caller) -> Node {
         let stored_data = self.data(view.state());
         let config = permissions::config_at(&self.path);
@@ -218,10 +218,9 @@ impl<'s> OpenNode<'s> {
 
 impl Operations {
     /// Lists the children of a node of the tree.
-    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> ApiResult<NodeList> {
         let path = requested_path(request.path.as_deref())?;
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let caller = caller.clone();
         self.blocking(move |operations| {
             let state = operations.member.clone_state();
@@ -253,7 +252,6 @@ impl Operations {
     }
 
     /// Shows a node of the tree with its data, its ACL, its owner and its watchers.
-    #[expect(clippy::disallowed_methods, reason = "`open_node` filters by caller")]
     pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> ApiResult<Node> {
         let shown = requested_path(request.path.as_deref())?;
         // The members are asked only about a node that the caller may read.

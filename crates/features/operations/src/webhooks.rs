@@ -6,8 +6,6 @@
 //!
 //! What a target has been told is in the replicated state, so the next leader goes on from there. It is written after the
 //! receiver has accepted a message, so a message can arrive twice, but is never lost.
-#![expect(clippy::disallowed_methods, reason = "only administrators manage webhooks")]
-
 mod format;
 mod plan;
 mod sender;
@@ -15,15 +13,16 @@ mod sender;
 use std::sync::Arc;
 
 use http::Uri;
-use orana_access::Caller;
+use orana_access::{Caller, Role};
 use orana_api::webhooks::{
     AddWebhook, ListWebhooks, RemoveWebhook, TestWebhook, Webhook, WebhookDelivery, WebhookFormat, WebhookList,
 };
 use orana_api::{ProblemCode, Written, message};
+use orana_catalog::{FeatureRecord, Records};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Secret};
 use orana_state::audit::AuditNote;
-use orana_state::{Area, Record, State, StoredRecord, Zxid};
+use orana_state::{Area, CommandAction, Record, StoredRecord, Zxid};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
@@ -61,14 +60,29 @@ impl Record for WebhookTarget {
     const VERSION: u8 = 1;
 }
 
+impl FeatureRecord for WebhookTarget {
+    /// The URL of a target is a credential.
+    fn is_visible(_: &Records, caller: &Caller, _: &[&str], _: &[u8]) -> bool {
+        caller.role() == Some(Role::Admin)
+    }
+}
+
 impl Record for DeliveryHistory {
     const AREA: Area = Area::WebhookDeliveries;
     const VERSION: u8 = 1;
 }
 
+impl FeatureRecord for DeliveryHistory {
+    fn is_visible(_: &Records, caller: &Caller, _: &[&str], _: &[u8]) -> bool {
+        caller.role() == Some(Role::Admin)
+    }
+}
+
 impl DeliveryHistory {
-    fn read(state: &State, name: &str) -> Result<StoredRecord<DeliveryHistory>, ApiError> {
-        DeliveryHistory::load(state, &[name])?.ok_or_else(|| unknown_webhook(name))
+    fn read(records: &Records, name: &str) -> Result<StoredRecord<DeliveryHistory>, ApiError> {
+        records
+            .get::<DeliveryHistory>(&[name])?
+            .ok_or_else(|| unknown_webhook(name))
     }
 
     fn with(mut self, delivery: WebhookDelivery) -> DeliveryHistory {
@@ -79,14 +93,14 @@ impl DeliveryHistory {
 }
 
 impl WebhookTarget {
-    fn names(state: &State) -> Vec<String> {
-        let mut names = Vec::from_iter(state.record_names(Area::Webhooks, &[]).map(str::to_owned));
+    fn names(records: &Records) -> Vec<String> {
+        let mut names = Vec::from_iter(records.entries::<WebhookTarget>().map(|record| record.name.to_owned()));
         names.sort();
         names
     }
 
-    fn read(state: &State, name: &str) -> Result<WebhookTarget, ApiError> {
-        let stored = WebhookTarget::load(state, &[name])?;
+    fn read(records: &Records, name: &str) -> Result<WebhookTarget, ApiError> {
+        let stored = records.get::<WebhookTarget>(&[name])?;
         Ok(stored.ok_or_else(|| unknown_webhook(name))?.value)
     }
 }
@@ -142,13 +156,13 @@ fn check_request(request: &AddWebhook) -> ApiResult<()> {
 
 impl Operations {
     /// Lists the webhook targets with their latest deliveries.
-    pub async fn list_webhooks(self: &Arc<Self>, _: &Caller, _: ListWebhooks) -> ApiResult<WebhookList> {
-        let state = self.member.clone_state();
+    pub async fn list_webhooks(self: &Arc<Self>, caller: &Caller, _: ListWebhooks) -> ApiResult<WebhookList> {
+        let records = self.kernel.records(caller);
         let mut webhooks = Vec::new();
-        for name in WebhookTarget::names(&state) {
-            let target = WebhookTarget::read(&state, &name)?;
+        for name in WebhookTarget::names(&records) {
+            let target = WebhookTarget::read(&records, &name)?;
             webhooks.push(Webhook {
-                deliveries: DeliveryHistory::read(&state, &name)?.value.0,
+                deliveries: DeliveryHistory::read(&records, &name)?.value.0,
                 name,
                 format: target.format,
                 host: host_of(&target.url).unwrap_or_default(),
@@ -157,7 +171,7 @@ impl Operations {
             });
         }
         Ok(WebhookList {
-            revision: state.zxid().0,
+            revision: records.revision().0,
             webhooks,
         })
     }
@@ -166,7 +180,7 @@ impl Operations {
     pub async fn add_webhook(self: &Arc<Self>, caller: &Caller, request: AddWebhook) -> ApiResult<Written> {
         check_request(&request)?;
         let name = request.name;
-        let names = self.member.read(WebhookTarget::names);
+        let names = WebhookTarget::names(&self.kernel.records(caller));
         if names.contains(&name) {
             let cause = message!(
                 WebhookExists,
@@ -189,17 +203,17 @@ impl Operations {
         };
         let writes = vec![
             target.put(&[&name]).expecting(Zxid(0)),
-            WebhookProgress::starting_after(self.revision()).put(&[&name]),
+            WebhookProgress::starting_after(self.kernel.revision()).put(&[&name]),
             DeliveryHistory::default().put(&[&name]),
         ];
         let note = AuditNote::new(AuditEvent::WebhookAdded { name }, None);
-        self.write_records(caller, note, writes).await
+        self.kernel.commit_records(caller, note, writes).await
     }
 
     /// Deletes a webhook target.
     pub async fn remove_webhook(self: &Arc<Self>, caller: &Caller, request: RemoveWebhook) -> ApiResult<Written> {
         let name = request.name;
-        if !self.member.read(WebhookTarget::names).contains(&name) {
+        if !WebhookTarget::names(&self.kernel.records(caller)).contains(&name) {
             return Err(unknown_webhook(&name));
         }
         let writes = vec![
@@ -208,22 +222,23 @@ impl Operations {
             DeliveryHistory::delete(&[&name]),
         ];
         let note = AuditNote::new(AuditEvent::WebhookRemoved { name }, None);
-        self.write_records(caller, note, writes).await
+        self.kernel.commit_records(caller, note, writes).await
     }
 
     /// Sends a test message, and adds the attempt to the deliveries of the target.
-    pub async fn test_webhook(self: &Arc<Self>, _: &Caller, request: TestWebhook) -> ApiResult<WebhookDelivery> {
+    pub async fn test_webhook(self: &Arc<Self>, caller: &Caller, request: TestWebhook) -> ApiResult<WebhookDelivery> {
         let name = request.name;
-        let target = self.member.read(|state| WebhookTarget::read(state, &name))?;
+        let target = WebhookTarget::read(&self.kernel.records(caller), &name)?;
         let message = OutgoingMessage {
             id: format!("msg_test_{}", orana_member::wall_time()),
             notifications: Vec::new(),
         };
         let delivery = sender::deliver(&target, &message).await;
-        let history = self.member.read(|state| DeliveryHistory::read(state, &name))?;
+        let history = DeliveryHistory::read(&self.kernel.records(caller), &name)?;
         let write = history.value.with(delivery.clone()).put(&[&name]);
         // The result of the test counts even if the leader has just written the history.
-        if let Err(error) = self.write_webhook_state(vec![write.expecting(history.changed)]).await {
+        let write = CommandAction::WriteRecord(write.expecting(history.changed));
+        if let Err(error) = self.kernel.commit_unaudited(caller, write).await {
             tracing::debug!(webhook = name, %error, "cannot record a test message");
         }
         match &delivery.error {

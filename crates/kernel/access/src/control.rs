@@ -106,8 +106,9 @@ impl AccessControl {
         Caller::anonymous(self.clone(), origin)
     }
 
-    /// A viewer of all namespaces, for the server's own tasks. It sees no secrets, and nothing that an ACL protects.
-    pub fn unrestricted_viewer(self: &Arc<Self>) -> Caller {
+    /// A viewer of all namespaces, for the server's own tasks. It sees no secrets, and nothing that an ACL protects. The
+    /// member handle shows that the calling code can read the whole state anyway.
+    pub fn system_viewer(self: &Arc<Self>, _: &MemberHandle) -> Caller {
         Caller::unrestricted_viewer(self.clone())
     }
 
@@ -151,7 +152,8 @@ impl AccessControl {
         Some(role)
     }
 
-    pub(crate) fn user(&self, name: &str) -> Option<Account> {
+    /// The local user with this name.
+    pub fn user(&self, name: &str) -> Option<Account> {
         self.member.read(|state| Account::read(state, AccountKind::User, name))
     }
 

@@ -14,7 +14,9 @@ const MAX_PATH_BYTES: usize = 256;
 /// What an operator has set instead of the values in the registration.
 #[derive(Clone, Copy, Default)]
 pub struct EndpointOverrides<'a> {
+    /// Replaces the port that the instance's metadata names.
     pub port: Option<u16>,
+    /// Replaces the default path.
     pub path: Option<&'a str>,
 }
 

@@ -13,14 +13,29 @@
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
+pub mod audit;
+mod blocking;
+mod clients;
 pub mod events;
 pub mod fair_share;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 pub mod health_endpoint;
+mod instances;
+mod kernel;
 pub mod lookup;
 pub mod masking;
+mod members;
 pub mod namespaces;
 pub mod paging;
 pub mod reuse;
+mod revisions;
 pub mod search_words;
+mod system;
+
+pub use blocking::{Blocking, wait_for_turn};
+pub use clients::Listeners;
+pub use instances::Leases;
+pub use kernel::{Kernel, KernelSettings, record_change};
+pub use members::Members;
+pub use system::SystemCaller;

@@ -10,6 +10,7 @@ use orana_access::{AccessControl, FairQueue, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_core::Timestamp;
+use orana_kernel::{Kernel, KernelSettings};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
 use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
@@ -34,6 +35,7 @@ pub(super) struct Adapters {
     pub(super) connected: ConnectedAdapters,
     pub(super) operations: Arc<Operations>,
     pub(super) access: Arc<AccessControl>,
+    kernel: Arc<Kernel>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -107,14 +109,23 @@ impl Adapters {
         member.set_connection_counter(connected.connection_counter());
 
         let measured = connected.clone();
+        let settings = KernelSettings {
+            directory: config.data.clone(),
+            event_log_bytes: config.event_log_bytes,
+            http_address: client_ports(config, http_ports)
+                .iter()
+                .find(|port| port.protocol == ProtocolKind::Http)
+                .map(|port| port.address),
+        };
+        let (kernel, system) = Kernel::start(catalog.clone(), &access, settings, tasks);
         let operations = Operations::new(
+            kernel.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
             Box::new(move || measured.report()),
-            tasks.stopping(),
         );
-        operations.spawn_tasks(tasks);
+        operations.spawn_tasks(&system, tasks);
         let instances = InstanceApi::new(
             catalog.clone(),
             Arc::new(Bridges(operations.clone())),
@@ -130,6 +141,7 @@ impl Adapters {
             operations,
             access,
             eureka,
+            kernel,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -163,7 +175,7 @@ impl Adapters {
     fn api_routes(&self, site: &HttpSite) -> Router {
         let connected = self.connected.clone();
         let read_status: StatusReader = Arc::new(move || status::read(&connected));
-        let check: Arc<dyn RequestCheck> = self.operations.clone();
+        let check: Arc<dyn RequestCheck> = self.kernel.clone();
         let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
             .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
             .mount(self.operations.routes(), Some(&check))
@@ -281,7 +293,7 @@ impl ConnectedAdapters {
 }
 
 /// `http_ports` are the ports that are really open, because a default port can be in use.
-fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
+fn client_ports(config: &ServerConfig, http_ports: &[HttpPort]) -> Vec<ClientPort> {
     let port = |protocol: ProtocolKind| {
         let (configured, tls) = config.port_of(protocol);
         let address = match protocol {
@@ -303,13 +315,16 @@ fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> Operatio
             anonymous: config.anonymous_policy().role(protocol, is_loopback(address)),
         })
     };
+    ProtocolKind::ALL.into_iter().filter_map(port).collect()
+}
+
+fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
     OperationsConfig {
         directory: config.data.clone(),
-        ports: ProtocolKind::ALL.into_iter().filter_map(port).collect(),
+        ports: client_ports(config, http_ports),
         dubbo_apply_time: config.drain_apply_dubbo,
         plain_apply_time: config.drain_apply_other,
         monitor: config.monitor,
-        event_log_bytes: config.event_log_bytes,
         prometheus: config.prometheus.clone(),
     }
 }

@@ -17,8 +17,12 @@ pub(super) struct Bridges(pub(super) Arc<Operations>);
 impl NacosFeatures for Bridges {
     fn check_namespace<'a>(&'a self, caller: &'a Caller, namespace: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
-            self.0.prepare_request(true).await?;
-            Ok(self.0.check_namespaces(caller, &[namespace.to_owned()], &[]).await?)
+            self.0.kernel.prepare_request(true).await?;
+            Ok(self
+                .0
+                .kernel
+                .check_namespaces(caller, &[namespace.to_owned()], &[])
+                .await?)
         })
     }
 

@@ -44,8 +44,8 @@ impl AuditStream {
             if !self.caller.is_current() {
                 return None;
             }
-            self.operations.prepare_request(false).await.ok()?;
-            if self.operations.revision() > self.after {
+            self.operations.kernel.prepare_request(false).await.ok()?;
+            if self.operations.kernel.revision() > self.after {
                 let page = self.operations.audit_after(&self.caller, self.after).await.ok()?;
                 self.after = page.through;
                 let mut lines = Vec::new();
@@ -59,7 +59,7 @@ impl AuditStream {
             }
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
-                () = self.operations.stopped() => return None,
+                () = self.operations.kernel.stopped() => return None,
             }
         }
         Some((b"\n".to_vec(), self))
@@ -88,7 +88,7 @@ pub(crate) async fn follow_audit(
     let permit = operations.limits.audit_streams.try_acquire(&caller);
     let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams of the audit log are open"))?;
     let entries = AuditStream {
-        after: query.after.unwrap_or_else(|| operations.revision()),
+        after: query.after.unwrap_or_else(|| operations.kernel.revision()),
         operations: operations.clone(),
         caller,
         _permit: permit,

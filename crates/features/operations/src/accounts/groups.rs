@@ -38,7 +38,7 @@ impl Operations {
         let words = SearchWords::new(request.q.as_deref());
         let mut groups = self.member.read(Group::all);
         groups.retain(|group| words.occur_in(&group.name));
-        let selected = self.pages(&request).describing(&groups, describe_group)?;
+        let selected = self.kernel.pages(&request).describing(&groups, describe_group)?;
         Ok(UserGroupList {
             page: selected.page,
             groups: selected.rows,

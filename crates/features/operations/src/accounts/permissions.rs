@@ -109,7 +109,7 @@ impl Operations {
             }
             None => caller.clone(),
         };
-        let resource = find_resource(&self.catalog.view(&subject.acting_as(Role::Drainer)).await?, &request)?;
+        let resource = find_resource(&self.kernel.view(&subject.acting_as(Role::Drainer)).await?, &request)?;
         let decide = |binding| BindingDecision {
             binding: describe_binding(binding),
             effect: effect_of(&subject, binding, request.permission, &resource),

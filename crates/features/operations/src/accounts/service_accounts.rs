@@ -27,7 +27,7 @@ impl Operations {
         request: ListServiceAccounts,
     ) -> ApiResult<ServiceAccountList> {
         let accounts = self.find_accounts(AccountKind::Service, request.q.as_deref());
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let selected = pages.describing(&accounts, |account| self.describe_service_account(account))?;
         Ok(ServiceAccountList {
             page: selected.page,

@@ -8,6 +8,8 @@ use orana_access::Caller;
 use orana_api::clients::{ClientDetails, ClientUse, GetClient, ProcessConnection, UseKind, UseState};
 use orana_api::message;
 use orana_catalog::DEFAULT_GROUP;
+use orana_kernel::Blocking;
+use orana_kernel::audit::AuditQuery;
 use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::Address;
@@ -18,7 +20,7 @@ use super::siblings::{ProcessProfile, differences};
 use super::subjects;
 use super::survey::ClientSurvey;
 use crate::Operations;
-use crate::audit::{self, AuditQuery};
+use crate::configs::describe_change_row;
 use crate::inventory::problems::complete_problems;
 
 const MAX_COMPARED_SIBLINGS: usize = 100;
@@ -152,9 +154,8 @@ impl ClientSurvey {
 
 impl Operations {
     /// Shows the process of a client with what it registers, subscribes to and owns.
-    #[expect(clippy::disallowed_methods, reason = "the znodes and entries are filtered by caller")]
     pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> ApiResult<ClientDetails> {
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let survey = self.survey(caller).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
@@ -170,7 +171,8 @@ impl Operations {
                     )));
                 }
             };
-            let (state, now) = (operations.member.clone_state(), wall_time());
+            let (records, now) = (operations.kernel.records(&caller), wall_time());
+            let state = operations.member.clone_state();
             let words = SearchWords::new(request.q.as_deref());
             let mut uses = survey.uses(position, |row| words.occur_in(&row.name));
             for client in survey.connections(position) {
@@ -192,7 +194,7 @@ impl Operations {
                 limit: MAX_REJECTIONS,
                 ..AuditQuery::default()
             };
-            let rejections = recent.search(&state, &caller, |entry| {
+            let rejections = recent.search(&records, |entry| {
                 let mut connections = survey.connections(position);
                 entry.note.event.is_rejection()
                     && connections
@@ -217,7 +219,7 @@ impl Operations {
                 problems: complete_problems(survey.problems(Some(position), now), &state, now),
                 rejections: rejections
                     .iter()
-                    .map(|entry| audit::describe_row(&state, entry, &caller))
+                    .map(|entry| describe_change_row(&records, entry))
                     .collect(),
                 uses: selected.rows,
             })

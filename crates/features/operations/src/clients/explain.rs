@@ -11,6 +11,7 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::{Message, Protocol, message};
 use orana_catalog::{ConfigId, DEFAULT_GROUP, ServiceId, View};
 use orana_core::NamespaceId;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, may_read_details};
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
@@ -152,7 +153,7 @@ impl Operations {
         });
         let (mut requests, is_stale, may_use_any_service) = find_requests.await?;
 
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let worst = requests.first().filter(|_| request.client.is_some());
         if let Some(worst) = worst {
             asked = AskedName::of_row(&worst.request);

@@ -235,7 +235,6 @@ impl<'s> SubjectResolver<'s> {
         resolved.collect()
     }
 
-    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     fn config(&self, id: &ConfigId) -> Option<ResolvedSubject> {
         if !self.view.shows_config(id) {
             return None;
@@ -278,7 +277,6 @@ impl<'s> SubjectResolver<'s> {
         })
     }
 
-    #[expect(clippy::disallowed_methods, reason = "`shown_path` filters by caller")]
     fn node(&self, path: &str) -> Vec<ResolvedSubject> {
         if lists_instances(path) {
             return self.lists(&ServiceDirectory::public(path), None, "");

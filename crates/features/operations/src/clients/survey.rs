@@ -14,6 +14,7 @@ use orana_core::Timestamp;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_kernel::reuse::reuse_time;
+use orana_kernel::wait_for_turn;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
 use orana_transport::ApiResult;
@@ -24,7 +25,6 @@ use super::subjects::is_read_by_dubbo;
 use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
 use crate::Operations;
-use crate::limits::wait_for_turn;
 
 /// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
 pub(super) const STALE_AFTER: Duration = Duration::from_mins(1);
@@ -211,7 +211,6 @@ fn awaited_services(requests: &[ProcessRequests], view: &View) -> BTreeMap<Reque
     awaited
 }
 
-#[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
 pub(super) fn add_configs(index: &mut NameIndex, view: &View) {
     for id in ConfigId::all(view.state(), None) {
         if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && view.shows_config(&id) {
@@ -246,7 +245,6 @@ pub(super) fn may_have_moved(view: &View, similar: &RequestedName, left_at: Time
 
 impl Operations {
     /// Asks all members for their clients, unless a recent survey can be shared.
-    #[expect(clippy::disallowed_methods, reason = "the accounts of leases only order the names")]
     pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> ApiResult<Arc<ClientSurvey>> {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
@@ -310,7 +308,7 @@ impl Operations {
             limit_of_a_share: Some(MAX_SEARCHED_DEPARTURES),
             ..EventQuery::default()
         };
-        for entry in self.search_events(caller, query).await {
+        for entry in self.kernel.search_events(caller, query).await {
             if entry.is_local_provider()
                 && let Some(name) = wanted.remove(&entry.service_id().to_string())
             {

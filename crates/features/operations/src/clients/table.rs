@@ -335,7 +335,6 @@ impl TableBuilder {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the view has returned the instance")]
     fn owner(
         &mut self,
         view: &View,

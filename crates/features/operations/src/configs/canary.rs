@@ -21,6 +21,7 @@ use orana_catalog::{
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
+use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{check_masks, mask_reason, sees_config_secrets};
 use orana_state::State;
 use orana_state::audit::AuditNote;
@@ -31,7 +32,6 @@ use super::planned_change::{PlannedChange, PlannedWrite};
 use super::validation;
 use super::versions::{describe_current, etag, text_of};
 use crate::Operations;
-use crate::audit::unless_empty;
 
 const MAX_ADDRESSES: usize = 1_000;
 const MAX_LABEL_BYTES: usize = 256;
@@ -317,7 +317,6 @@ pub(super) fn describe_each(
 
 impl Operations {
     /// Lists the clients of all members that follow a configuration.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn list_listeners(self: &Arc<Self>, caller: &Caller, request: ListListeners) -> ApiResult<ListenerList> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = view.config(&id)?;
@@ -392,7 +391,7 @@ impl Operations {
         let plan = plan_writes(view, caller, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
-            revision = self.catalog.commit(Author::Client(caller), note, plan).await?.0;
+            revision = self.kernel.commit_configs(caller, note, plan).await?.0;
         }
         Ok(CanaryResult {
             revision,
@@ -416,7 +415,7 @@ impl Operations {
         receivers.retain(|listener| listener.canary);
         let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
         Ok(CanaryResult {
-            revision: self.catalog.commit(Author::Client(caller), note, plan).await?.0,
+            revision: self.kernel.commit_configs(caller, note, plan).await?.0,
             warnings: Vec::new(),
             validation_warnings: Vec::new(),
             receivers,
@@ -424,7 +423,6 @@ impl Operations {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
 fn plan_writes(view: View, caller: &Caller, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {

@@ -3,13 +3,11 @@
 
 use std::collections::HashMap;
 
-use orana_access::Caller;
 use orana_api::MASK;
 use orana_api::changes::ValueChange;
 use orana_api::rules::RuleChange;
-use orana_catalog::{ConfigId, CorruptRecord, recorded_writes_at};
+use orana_catalog::{ConfigId, CorruptRecord, Records};
 use orana_kernel::masking::mask_text;
-use orana_state::State;
 use orana_state::audit::AuditEntry;
 
 use super::versions::text_of;
@@ -109,18 +107,15 @@ fn changed_property(old_line: &str, new_line: &str) -> Option<ValueChange> {
 impl ChangedLines {
     /// Reads the kept versions of the first configurations, without the texts that the client may not see. The entry must be visible to the
     /// client.
-    pub(crate) fn read(state: &State, entry: &AuditEntry, caller: &Caller) -> Result<ChangedLines, CorruptRecord> {
+    pub(crate) fn read(records: &Records, entry: &AuditEntry) -> Result<ChangedLines, CorruptRecord> {
         let mut changed = ChangedLines::default();
-        let compared = &entry.configs[..entry.configs.len().min(MAX_COMPARED_CONFIGS)];
-        for write in recorded_writes_at(state, entry.zxid, compared)? {
-            if caller.overrides_acls() || !write.id.is_protected(state) {
-                changed.creates |= write.before.is_none() && write.after.is_some();
-                changed.add(
-                    &write.id,
-                    &text_of(write.before.as_ref()),
-                    &text_of(write.after.as_ref()),
-                );
-            }
+        for write in records.recorded_writes(entry, MAX_COMPARED_CONFIGS)? {
+            changed.creates |= write.before.is_none() && write.after.is_some();
+            changed.add(
+                &write.id,
+                &text_of(write.before.as_ref()),
+                &text_of(write.after.as_ref()),
+            );
         }
         Ok(changed)
     }

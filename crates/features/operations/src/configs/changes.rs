@@ -7,22 +7,23 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Config, ConfigId, Service, ServiceKind, View, configs_of, recorded_writes};
+use orana_catalog::{Config, ConfigId, Service, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Timestamp};
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_member::wall_time;
-use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
 use orana_transport::{ApiError, ApiResult, shorten};
 
+use super::audit_entries::describe_change;
 use super::editing::next_version;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use super::undo::{find_change, plan_undo, unknown_change};
+use super::undo::{find_change, plan_undo};
 use super::versions::editable_text;
+use crate::Operations;
 use crate::expiry::Timer;
 use crate::traffic::rules::{RuleIndex, plan_rule_template};
-use crate::{Operations, audit};
 
 const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 /// A rule template is planned again if another client has changed one of its texts.
@@ -154,41 +155,27 @@ impl RuleTemplateScope {
     }
 }
 
-/// The caller must be able to read all configurations of a change. It has named only a number, so a rejection does not
-/// name a configuration outside its scopes.
-fn check_change_permissions(view: &View, caller: &Caller, entry: &AuditEntry) -> ApiResult<()> {
-    for config in configs_of(entry) {
-        if !view.shows_config(&config) {
-            return Err(caller.reject_foreign(&format!("change {}", entry.zxid.0)).into());
-        }
-        view.check_config(caller, &config, Access::Read)?;
-    }
-    Ok(())
-}
-
-#[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
-fn describe_change(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
-    let state = view.state();
-    let entry = find_change(state, id)?;
-    if entry.configs.is_empty() && !audit::is_visible(state, &entry, caller) {
-        return Err(unknown_change(id.0));
-    }
-    check_change_permissions(view, caller, &entry)?;
-    let writes = recorded_writes(state, &entry)?.into_iter().map(|made| {
-        let write = PlannedWrite {
-            id: made.id,
-            existed: made.before.is_some(),
-            before: made.before,
-            after: made.after,
-            changed: id,
-        };
-        write.describe(None, caller)
-    });
-    let timer = Timer::all(state, Area::Reverts)
+fn change_details(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
+    let records = view.records();
+    let entry = find_change(view, id)?;
+    let writes = records
+        .recorded_writes(&entry, entry.configs.len())?
+        .into_iter()
+        .map(|made| {
+            let write = PlannedWrite {
+                id: made.id,
+                existed: made.before.is_some(),
+                before: made.before,
+                after: made.after,
+                changed: id,
+            };
+            write.describe(None, caller)
+        });
+    let timer = Timer::all(view.state(), Area::Reverts)
         .into_iter()
         .find(|timer| timer.created == id);
     Ok(ChangeDetails {
-        entry: audit::describe(state, &entry, caller),
+        entry: describe_change(records, &entry),
         writes: writes.collect(),
         revert_at: timer.map(|timer| timer.due_at),
     })
@@ -196,7 +183,6 @@ fn describe_change(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDe
 
 impl Operations {
     /// Writes the rules for a rule template.
-    #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
     pub async fn apply_rule_template(
         self: &Arc<Self>,
         caller: &Caller,
@@ -214,12 +200,12 @@ impl Operations {
             ..ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone())
         };
         for _ in 0..MAX_ATTEMPTS {
-            let view = self.catalog.view(caller).await?;
+            let view = self.kernel.view(caller).await?;
             if let Some(earlier) = key
                 .as_ref()
                 .and_then(|key| view.state().record(Area::IdempotencyKeys, &[key]))
             {
-                let details = describe_change(&view, caller, earlier.created)?;
+                let details = change_details(&view, caller, earlier.created)?;
                 return Ok(ChangeResult {
                     id: Some(details.entry.id),
                     revision: details.entry.revision,
@@ -258,17 +244,16 @@ impl Operations {
     /// Shows one change with its differences.
     pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> ApiResult<ChangeDetails> {
         let id = parse_change_id(&request.id)?;
-        describe_change(&self.catalog.view(caller).await?, caller, id)
+        change_details(&self.kernel.view(caller).await?, caller, id)
     }
 
     /// Writes the previous versions again, with their attributes.
-    #[expect(clippy::disallowed_methods, reason = "`check_change_permissions` comes first")]
     pub async fn undo_change(self: &Arc<Self>, caller: &Caller, request: UndoChange) -> ApiResult<ChangeResult> {
         let id = parse_change_id(&request.id)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         // Before the plan, whose rejections name the configurations.
-        check_change_permissions(&view, caller, &find_change(view.state(), id)?)?;
-        let undo = plan_undo(view.state(), id, AuditEvent::ChangeUndone)?;
+
+        let undo = plan_undo(&view, id, AuditEvent::ChangeUndone)?;
         self.publish(
             view,
             caller,

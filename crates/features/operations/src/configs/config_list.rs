@@ -9,6 +9,7 @@ use orana_api::configs::{
     ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts,
 };
 use orana_catalog::{Config, ConfigId, Version};
+use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_kernel::search_words::SearchWords;
 use orana_state::State;
@@ -123,7 +124,6 @@ impl Operations {
     }
 
     /// Blocks.
-    #[expect(clippy::disallowed_methods, reason = "`visible_rows` filters by caller")]
     fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> ApiResult<ConfigList> {
         let (state, config_changes) = self.catalog.state_with_config_count();
         let namespace = request.namespace.as_deref();
@@ -148,7 +148,7 @@ impl Operations {
             is_complete: true,
         };
         rows.retain(|row| search.matches(&state, caller, row));
-        let selected = self.pages(request).describing_with_keys(
+        let selected = self.kernel.pages(request).describing_with_keys(
             &rows,
             |row, field| row.sort_key(field),
             |row| summarize_config(&state, &row.id, caller),
@@ -162,7 +162,6 @@ impl Operations {
     }
 
     /// One item for each row. The members are asked once for the listeners of all rows.
-    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     async fn activity_of(&self, caller: &Caller, rows: &[ConfigSummary]) -> Vec<ConfigActivity> {
         let mut activity = vec![ConfigActivity::default(); rows.len()];
         let mut readable = Vec::new();

@@ -9,6 +9,7 @@ use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, CorruptRecord};
 use orana_core::Timestamp;
+use orana_kernel::wait_for_turn;
 use orana_member::wall_time;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
@@ -16,7 +17,6 @@ use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::limits::wait_for_turn;
 
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
@@ -104,7 +104,6 @@ pub(crate) fn old_drafts(state: &State, now: Timestamp) -> Vec<RecordWrite> {
 
 impl Operations {
     /// Shows the caller's draft of a configuration, and its other editors.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> ApiResult<DraftStatus> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let state = view.state();
@@ -124,7 +123,6 @@ impl Operations {
     }
 
     /// Saves a draft.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> ApiResult<Written> {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
         if request.content.is_empty() {
@@ -160,12 +158,11 @@ impl Operations {
         let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.discard_draft(caller, &id).await?;
         Ok(Written {
-            revision: self.revision(),
+            revision: self.kernel.revision(),
         })
     }
 
     /// Removes the draft of the caller, if it has one.
-    #[expect(clippy::disallowed_methods, reason = "the key includes the caller's name")]
     pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> ApiResult<()> {
         let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
         if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {

@@ -155,7 +155,6 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> ApiResult<()> {
 
 impl Operations {
     /// Shows a configuration with its listeners.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> ApiResult<api::Config> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = view.config(&id)?;
@@ -259,7 +258,7 @@ impl Operations {
             };
             ids.insert(ConfigId::new(&namespace, group, data_id)?);
         }
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let event = AuditEvent::ConfigsDeleted(ids.iter().map(ConfigId::to_name).collect());
         let mut change = PlannedChange::new(event, Vec::new());
         for id in &ids {
@@ -278,7 +277,7 @@ impl Operations {
         access: Access,
     ) -> ApiResult<(View, ConfigId)> {
         let id = config_id(path)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         view.check_config(caller, &id, access)?;
         Ok((view, id))
     }

@@ -15,6 +15,7 @@ use orana_catalog::{
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::services_in;
 use orana_kernel::masking::{check_masks, sees_config_secrets};
+use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, State, Zxid};
@@ -25,7 +26,6 @@ use super::validation;
 use super::versions::{content_size, etag, text_of, unified_diff};
 use crate::Operations;
 use crate::expiry::Timer;
-use crate::inventory::check_not_stray;
 use crate::traffic::hidden_application_caution;
 use crate::traffic::rules::{DRY_RUN_TIME, RuleComparison, clauses, governs, legacy_rules, unknown_methods};
 
@@ -217,8 +217,8 @@ impl PlannedChange {
 impl Operations {
     /// Checks that configs still have these revisions. A change without writes has no command that would check it.
     async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> ApiResult<()> {
-        self.catalog.catch_up().await?;
-        let view = self.catalog.view(caller).await?;
+        self.kernel.catch_up().await?;
+        let view = self.kernel.view(caller).await?;
         for (id, changed) in bases {
             if view.config(id)?.changed != *changed {
                 return Err(CatalogError::Replaced(id.display_data_id()).into());
@@ -228,7 +228,6 @@ impl Operations {
     }
 
     /// Checks a change and finds its effect. Then writes it, unless it is a dry run.
-    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn publish(
         self: &Arc<Self>,
         view: View,
@@ -280,7 +279,7 @@ impl Operations {
                 plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));
             }
             let note = AuditNote::new(change.event, options.reason.as_deref());
-            written = Some(self.catalog.commit(Author::Client(caller), note, plan).await?);
+            written = Some(self.kernel.commit_configs(caller, note, plan).await?);
         }
         change.warnings.sort_by(|one, other| one.text.cmp(&other.text));
         change.warnings.dedup();
@@ -301,7 +300,6 @@ impl Operations {
     }
 
     /// The effect on the registered consumers; `None` if the change has no rule.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     async fn find_effect(
         self: &Arc<Self>,
         view: &View,

@@ -10,6 +10,7 @@ use orana_api::configs::DeleteConfigs;
 use orana_api::{Message, TimeSpan, message};
 use orana_catalog::{ConfigId, MAX_CONFIG_BYTES, View};
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
@@ -37,7 +38,6 @@ fn plan_pruning(view: &View, caller: &Caller, unused: &[ConfigId]) -> ApiResult<
 }
 
 impl Operations {
-    #[expect(clippy::disallowed_methods, reason = "`plan_pruning` filters by caller")]
     pub(super) async fn prune_revisions(
         self: &Arc<Self>,
         caller: &Caller,
@@ -59,13 +59,12 @@ impl Operations {
         let writes = planned.await?;
         let event = AuditEvent::ConfigsDeleted(writes.iter().map(|write| write.id.to_name()).collect());
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        let own = self.catalog.view(caller).await?;
+        let own = self.kernel.view(caller).await?;
         self.publish(own, caller, PlannedChange::new(event, writes), &options)
             .await
     }
 
     /// A warning for each revision that `writes` delete while an instance names it.
-    #[expect(clippy::disallowed_methods, reason = "names only configs that the caller may write")]
     pub(super) async fn warn_of_used_revisions(self: &Arc<Self>, writes: &[PlannedWrite]) -> ApiResult<Vec<Message>> {
         let deletions = writes
             .iter()

@@ -26,6 +26,7 @@ use orana_api::rollouts::{
 };
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history};
+use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
@@ -89,7 +90,6 @@ fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> ApiResult<O
 
 impl Operations {
     /// Shows the latest rollout of a config.
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     pub async fn get_rollout(self: &Arc<Self>, caller: &Caller, request: GetRollout) -> ApiResult<RolloutDetails> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let open = open(view.state(), &id)?;
@@ -109,9 +109,8 @@ impl Operations {
     }
 
     /// Lists the rollouts that are in progress or have ended in the past week.
-    #[expect(clippy::disallowed_methods, reason = "`shows_content` filters by caller")]
     pub async fn list_rollouts(self: &Arc<Self>, caller: &Caller, request: ListRollouts) -> ApiResult<RolloutList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let state = view.state();
@@ -158,7 +157,6 @@ impl Operations {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     async fn try_change_rollout(self: &Arc<Self>, caller: &Caller, request: &ChangeRollout) -> ApiResult<Rollout> {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let mut open = open(view.state(), &id)?;

@@ -24,6 +24,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, View};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
+use orana_kernel::{Blocking, wait_for_turn};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
@@ -31,7 +32,6 @@ use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy,
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
 use crate::Operations;
-use crate::limits::wait_for_turn;
 
 pub use self::preload::ConfigPreload;
 
@@ -121,7 +121,8 @@ impl Operations {
 
     /// Copies configurations to another namespace or group.
     pub async fn clone_configs(self: &Arc<Self>, caller: &Caller, request: CloneConfigs) -> ApiResult<TransferPlan> {
-        self.check_namespaces(caller, std::slice::from_ref(&request.to), &[])
+        self.kernel
+            .check_namespaces(caller, std::slice::from_ref(&request.to), &[])
             .await?;
         let order = TransferRequest {
             event: AuditEvent::ConfigsCloned {
@@ -145,7 +146,7 @@ impl Operations {
         request: ExportConfigs,
     ) -> ApiResult<ExportedConfigs> {
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
@@ -176,7 +177,7 @@ impl Operations {
             _ => caller.clone(),
         };
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let planner = caller.clone();
         let terms = order.terms;
         // The work keeps the permit, because it goes on if the client leaves.

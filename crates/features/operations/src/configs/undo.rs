@@ -1,10 +1,10 @@
 //! Decides what the undo of a change writes. The id of a change is the revision of its command.
 
 use orana_api::message;
-use orana_catalog::{Config, RecordedWrite, Version, recorded_writes};
+use orana_catalog::{RecordedWrite, Version, View};
 use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
 use orana_state::audit::AuditEntry;
-use orana_state::{Area, State, Zxid};
+use orana_state::{Area, Zxid};
 use orana_transport::{ApiError, ApiResult};
 
 use super::editing::next_version;
@@ -21,8 +21,8 @@ pub(super) fn unknown_change(id: impl std::fmt::Display) -> ApiError {
     ApiError::not_found(message!(UnknownChange, "there is no change {id}", id = id))
 }
 
-pub(super) fn find_change(state: &State, id: Zxid) -> ApiResult<AuditEntry> {
-    state.audit_entry(id).ok_or_else(|| unknown_change(id.0))
+pub(super) fn find_change(view: &View, id: Zxid) -> ApiResult<AuditEntry> {
+    view.change(id)?.ok_or_else(|| unknown_change(id.0))
 }
 
 fn is_same(one: Option<&Version>, other: Option<&Version>) -> bool {
@@ -33,9 +33,9 @@ fn is_same(one: Option<&Version>, other: Option<&Version>) -> bool {
 }
 
 /// Whether each configuration is as it was before the change.
-fn is_undone(state: &State, recorded: &[RecordedWrite]) -> ApiResult<bool> {
+fn is_undone(view: &View, recorded: &[RecordedWrite]) -> ApiResult<bool> {
     for made in recorded {
-        if !is_same(Config::read(state, &made.id)?.version(), made.before.as_ref()) {
+        if !is_same(view.config(&made.id)?.version(), made.before.as_ref()) {
             return Ok(false);
         }
     }
@@ -61,10 +61,10 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
 }
 
 /// The writes that undo a change, and that end its timer. `event` tells a manual undo from an automatic one.
-pub(crate) fn plan_undo(state: &State, id: Zxid, event: fn(UndoneChange) -> AuditEvent) -> ApiResult<PlannedChange> {
-    let entry = find_change(state, id)?;
+pub(crate) fn plan_undo(view: &View, id: Zxid, event: fn(UndoneChange) -> AuditEvent) -> ApiResult<PlannedChange> {
+    let entry = find_change(view, id)?;
     let recorded = match entry.note.event.undo() {
-        Some(UndoAction::RestoreVersions) => recorded_writes(state, &entry)?,
+        Some(UndoAction::RestoreVersions) => view.records().recorded_writes(&entry, entry.configs.len())?,
         // Ending a drain is a separate operation with its own permission checks.
         Some(UndoAction::EndDrain(_)) | None => Vec::new(),
     };
@@ -80,9 +80,9 @@ pub(crate) fn plan_undo(state: &State, id: Zxid, event: fn(UndoneChange) -> Audi
     };
     let mut change = PlannedChange::new(event(undone), Vec::new());
     for made in &recorded {
-        let present = Config::read(state, &made.id)?;
+        let present = view.config(&made.id)?;
         let Ok(after) = reverse(made, present.version()) else {
-            if is_undone(state, &recorded)? {
+            if is_undone(view, &recorded)? {
                 return Err(ApiError::conflict(message!(
                     UndoAlreadyUndone,
                     "this change is already undone"
@@ -97,7 +97,7 @@ pub(crate) fn plan_undo(state: &State, id: Zxid, event: fn(UndoneChange) -> Audi
         change.writes.push(PlannedWrite::new(&present, after));
     }
     change.allows_invalid_rules = true;
-    let timers = Timer::all(state, Area::Reverts)
+    let timers = Timer::all(view.state(), Area::Reverts)
         .into_iter()
         .filter(|timer| timer.created == id);
     change.records.extend(timers.map(|timer| timer.removal));

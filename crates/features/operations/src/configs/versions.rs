@@ -14,6 +14,7 @@ use orana_catalog::{
     Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change,
 };
 use orana_core::audit::AuditEvent;
+use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{mask_content, mask_text, sees_config_secrets};
 use orana_state::{State, Zxid};
 use orana_transport::{ApiError, ApiResult};
@@ -23,7 +24,6 @@ use super::changed_lines::ChangedLines;
 use super::editing::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use crate::Operations;
-use crate::audit::unless_empty;
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
@@ -218,7 +218,7 @@ impl Operations {
         let history = view.history(&id)?;
         let canary_changes = view.canary_history(&id)?;
         drop(view);
-        let mut selected = self.pages(&request).describing(&history, describe_entry)?;
+        let mut selected = self.kernel.pages(&request).describing(&history, describe_entry)?;
         for row in &mut selected.rows {
             if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
                 row.change = lines.summary();

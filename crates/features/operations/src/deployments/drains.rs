@@ -32,6 +32,7 @@ use orana_api::{Problem, ProblemCode, TimeSpan, message};
 use orana_catalog::View;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_kernel::search_words::SearchWords;
+use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
@@ -39,7 +40,6 @@ use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory,
 use orana_transport::{ApiError, ApiResult};
 
 use crate::Operations;
-use crate::operations::record_change;
 use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME};
 use forecast::DrainForecast;
 use plan::{DrainContext, DrainRejection, plan_drain};
@@ -63,7 +63,6 @@ fn drain_sequence(state: &State) -> Zxid {
 }
 
 /// The change that ends the drain with this id.
-#[expect(clippy::disallowed_methods, reason = "builds a command, not a response")]
 pub(crate) fn end_of_drain(view: &View, id: &str, removal: RecordWrite) -> AuditedChange {
     let records = vec![removal];
     match DrainRecord::read(view.state(), id) {
@@ -105,12 +104,11 @@ fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> ApiError
 
 impl Operations {
     /// Lists the drained addresses.
-    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
     pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> ApiResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
         let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
         drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
-        let selected = self.pages(&request).describing(&drains, DrainRecord::describe)?;
+        let selected = self.kernel.pages(&request).describing(&drains, DrainRecord::describe)?;
         Ok(DrainList {
             page: selected.page,
             drains: selected.rows,
@@ -126,12 +124,11 @@ impl Operations {
 
     /// A drain hides every instance that registers at its address later. An account that is limited to some namespaces
     /// therefore drains in only one of them, and instances at that address in the others do not concern it.
-    #[expect(clippy::disallowed_methods, reason = "`is_own_instance` filters by caller")]
     async fn confine_to_namespace(&self, caller: &Caller, target: DrainTarget) -> ApiResult<DrainTarget> {
         if target.namespace.is_some() || caller.may_write_in("*") {
             return Ok(target);
         }
-        self.catalog.catch_up().await?;
+        self.kernel.catch_up().await?;
         let view = self.catalog.unrestricted_view().await?;
         let mut namespaces = BTreeSet::new();
         for (service, instance) in target.instances(&view) {
@@ -158,7 +155,6 @@ impl Operations {
     }
 
     /// Ignores the address and the namespace of `request`.
-    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
     async fn drain(
         self: &Arc<Self>,
         caller: &Caller,
@@ -166,7 +162,7 @@ impl Operations {
         request: &StartDrain,
     ) -> ApiResult<DrainStatus> {
         // A deployment may have just seen the replacement at another member.
-        self.catalog.catch_up().await?;
+        self.kernel.catch_up().await?;
         let recent_directories = self.recent_directories(caller, target).await?;
         // An attempt is repeated only if a concurrent drain has started or ended, so some drain always makes progress.
         let address = loop {
@@ -185,7 +181,7 @@ impl Operations {
             let change = target.change(&view, vec![save, next]);
             drop(view);
             let note = AuditNote::new(AuditEvent::DrainStarted(drain_id(&address)), request.reason.as_deref());
-            match self.commit(caller, note, change).await? {
+            match self.kernel.commit(caller, note, change).await? {
                 Ok(_) => break address,
                 Err(RejectionReason::BadVersion) => {}
                 Err(rejection) => return Err(rejection.into()),
@@ -205,7 +201,6 @@ impl Operations {
     }
 
     /// Shows whether it is safe to stop a drained instance, and can wait until it is.
-    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn get_drain(self: &Arc<Self>, caller: &Caller, request: GetDrain) -> ApiResult<DrainStatus> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let address = self.find_drain(caller, &target).await?;
@@ -217,7 +212,7 @@ impl Operations {
                 .filter(|drain| drain.is_visible(caller))
                 .ok_or_else(|| not_drained(&address))?;
             let progress = self.observe_drain(&drain).await;
-            if progress.state.is_finished() || Instant::now() >= deadline || *self.stopping.borrow() {
+            if progress.state.is_finished() || Instant::now() >= deadline || self.kernel.is_stopping() {
                 return self.describe_progress(caller, &drain, progress).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -225,17 +220,15 @@ impl Operations {
     }
 
     /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
-    #[expect(clippy::disallowed_methods, reason = "`find` filters by caller")]
     async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> ApiResult<String> {
         if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
             return Ok(id);
         }
-        self.catalog.catch_up().await?;
+        self.kernel.catch_up().await?;
         self.member.read(|state| target.find(state, caller))
     }
 
     /// Lists a drained address again.
-    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> ApiResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let view = self.catalog.unrestricted_view().await?;
@@ -254,7 +247,7 @@ impl Operations {
         let change = end_of_drain(&view, &address, DrainRecord::removal(&address));
         drop(view);
         let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
-        let Zxid(revision) = self.commit(caller, note, change).await??;
+        let Zxid(revision) = self.kernel.commit(caller, note, change).await??;
         Ok(EndedDrain {
             namespace: DrainName::parse(&address).namespace.map(str::to_owned),
             address: target.address.to_string(),
@@ -264,7 +257,6 @@ impl Operations {
 
     /// The drains of an address, of its host, of its site, or of the addresses of a host, that hold in a namespace or
     /// in any.
-    #[expect(clippy::disallowed_methods, reason = "`DrainRecord::visible_to` filters by caller")]
     pub(crate) async fn drains_at(
         &self,
         caller: &Caller,
@@ -289,7 +281,6 @@ impl Operations {
         Ok(found)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the target is confined to the caller")]
     async fn decide_drain(
         self: &Arc<Self>,
         view: &View,
@@ -309,7 +300,7 @@ impl Operations {
             author: caller.name(),
             is_limited: !caller.writes_everywhere(),
             is_drainer: caller.role() == Some(Role::Drainer),
-            site: self.catalog.site(),
+            site: self.kernel.site(),
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
             existing,
             recent_directories,

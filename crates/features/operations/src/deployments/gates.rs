@@ -70,7 +70,6 @@ impl GateSubject {
 
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
-    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     fn resolve(view: &View, caller: &Caller, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
         let has_gate =
@@ -222,9 +221,8 @@ fn held_instances(view: &View, caller: &Caller) -> BTreeMap<[String; 2], Vec<Hel
 
 impl Operations {
     /// Lists the readiness gates, and the instances that they hold.
-    #[expect(clippy::disallowed_methods, reason = "`is_visible` filters by caller")]
     pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> ApiResult<GateList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let state = view.state();
         let mut held = held_instances(&view, caller);
         let mut gates = Vec::new();
@@ -254,11 +252,14 @@ impl Operations {
 
     /// Sets the readiness gate of a service or a namespace.
     pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> ApiResult<GateResult> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         let write = to_policy(request.settings)?.put(&subject.key());
-        let written = self.write_records(caller, subject.note(false), vec![write]).await?;
+        let written = self
+            .kernel
+            .commit_records(caller, subject.note(false), vec![write])
+            .await?;
         Ok(GateResult {
             revision: written.revision,
             service: subject.service_name(),
@@ -267,9 +268,8 @@ impl Operations {
     }
 
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
-    #[expect(clippy::disallowed_methods, reason = "`check_right_to_gate` comes first")]
     pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> ApiResult<Written> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         if self
@@ -283,14 +283,16 @@ impl Operations {
             )));
         }
         let write = GatePolicy::delete(&subject.key());
-        self.write_records(caller, subject.note(true), vec![write]).await
+        self.kernel
+            .commit_records(caller, subject.note(true), vec![write])
+            .await
     }
 
     /// A gate takes instances out of the lists, as a setting does.
     fn check_right_to_gate(&self, caller: &Caller, subject: &GateSubject) -> ApiResult<()> {
         match &subject.directory {
             Some(directory) => self
-                .catalog
+                .kernel
                 .check_right_to_settings(caller, directory, "readiness gate")?,
             None => caller.check_path(&subject.namespace, "/")?,
         }

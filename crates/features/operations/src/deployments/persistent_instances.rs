@@ -111,7 +111,7 @@ impl Operations {
             ..ChangeInstance::default()
         };
         let values = setting_change(&values, NACOS_WEIGHT_UNIT)?;
-        let service = service_for(&self.catalog.view(caller).await?, caller, &request, &address)?;
+        let service = service_for(&self.kernel.view(caller).await?, caller, &request, &address)?;
         let record = InstanceRecord {
             weight: values.weight.unwrap_or(DEFAULT_WEIGHT),
             zone: (cluster != DEFAULT_CLUSTER).then(|| cluster.to_owned()),
@@ -121,13 +121,13 @@ impl Operations {
                 request.metadata.clone().unwrap_or_default(),
             )
         };
-        self.catalog.register(caller, registration(&service, record)).await?;
+        self.kernel.register(caller, registration(&service, record)).await?;
         let event = AuditEvent::InstanceAdded(service.audited_instance(&address));
         let note = AuditNote::new(event, request.reason.as_deref());
-        self.commit(caller, note, AuditedChange::default()).await??;
+        self.kernel.commit(caller, note, AuditedChange::default()).await??;
         // The setting of a removed instance at this address may still override the weight.
         if values.check.is_some() || values.weight.is_some() {
-            self.catalog
+            self.kernel
                 .change_setting(caller, &service, &service.instance_key(&address), &values)
                 .await?;
         }
@@ -143,7 +143,7 @@ impl Operations {
     pub async fn remove_instance(self: &Arc<Self>, caller: &Caller, request: RemoveInstance) -> ApiResult<Written> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
+        let service = find_service(&self.kernel.view(caller).await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
         reject_remote(provider)?;
         let owner = owner_of(&service, provider);
@@ -161,7 +161,7 @@ impl Operations {
         }
         let event = AuditEvent::InstanceRemoved(owner.audited_instance(&address));
         let note = AuditNote::new(event, request.reason.as_deref());
-        let Zxid(revision) = self.commit(caller, note, AuditedChange::default()).await??;
+        let Zxid(revision) = self.kernel.commit(caller, note, AuditedChange::default()).await??;
         Ok(Written { revision })
     }
 }

@@ -8,6 +8,7 @@ use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspe
 use orana_catalog::{Health, Service, health};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_kernel::search_words::SearchWords;
 use orana_member::MemberError;
@@ -56,9 +57,8 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
 
 impl Operations {
     /// Lists the instances whose clients may have ended.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_suspects(self: &Arc<Self>, caller: &Caller, request: ListSuspects) -> ApiResult<SuspectList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let mut services = services_in(&view, request.namespace.as_deref());
         services.retain(|service| may_read_details(service, caller));
         self.blocking(move |operations| {
@@ -67,6 +67,7 @@ impl Operations {
             let mut suspects = find_suspects(&state, &services);
             suspects.retain(|suspect| words.occur_in(&suspect.row.service) || words.occur_in(&suspect.row.address));
             let selected = operations
+                .kernel
                 .pages(&request)
                 .describing(&suspects, |suspect| suspect.row.clone())?;
             Ok(SuspectList {
@@ -78,17 +79,16 @@ impl Operations {
     }
 
     /// Takes suspects out of the lists. The leader then ends the leases that no list needs any more.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn release_suspects(
         self: &Arc<Self>,
         caller: &Caller,
         request: ReleaseSuspects,
     ) -> ApiResult<ReleasedSuspects> {
         // The log does not know the suspects of a minority.
-        if self.member.is_provisional() {
+        if self.kernel.members().is_provisional() {
             return Err(MemberError::NoQuorum.into());
         }
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let services = match &request.service {
             Some(id) => vec![find_service(
                 &view,
@@ -117,7 +117,7 @@ impl Operations {
         }
         if released > 0 {
             let note = AuditNote::new(event, request.reason.as_deref());
-            self.commit(caller, note, AuditedChange::default()).await??;
+            self.kernel.commit(caller, note, AuditedChange::default()).await??;
         }
         let hiding = by_lease.into_iter().map(|(lease, directories)| {
             let directories = Vec::from_iter(directories);

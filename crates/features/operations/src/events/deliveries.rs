@@ -6,22 +6,20 @@
 //! Clients that poll are left out: behind a load balancer, no member sees all their requests.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_api::timeline::Delivery;
-use orana_catalog::{Catalog, ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
-use orana_core::NamespaceId;
-use orana_kernel::events::service_id;
+use orana_catalog::{ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
+use orana_kernel::events::{DeliveryRecord, service_id};
 use orana_kernel::fair_share::{Charge, QueueShares, take_turns, truncate_fairly};
+use orana_kernel::{Blocking, SystemCaller};
 use orana_member::panic_policy::Mutex;
-use orana_member::{MemberHandle, MemberQuery, QueryEncoding};
+use orana_member::wall_time;
 use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
-use serde::{Deserialize, Serialize};
 
-use super::recent_log::RecentLog;
-
-const MAX_RECORDS: usize = 5_000;
+/// How often the tracker looks for changes that are due for a sample.
+const ROUND_INTERVAL: Duration = Duration::from_millis(50);
 /// Of the changes between two rounds.
 const MAX_NEW_CHANGES: usize = 512;
 const MAX_TRACKED_CHANGES: usize = 4_096;
@@ -34,22 +32,9 @@ const MIN_CONFIG_TRACKING: Duration = Duration::from_millis(500);
 const LATE_AFTER: Duration = Duration::from_secs(2);
 const MAX_TRACKING: Duration = Duration::from_secs(40);
 
-/// The delivery of one change of one service or config at one member.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct DeliveryRecord {
-    pub(super) revision: i64,
-    /// With `path`, the resource that a viewer must be allowed to read.
-    pub(super) namespace: String,
-    pub(super) path: String,
-    /// `None` for a config.
-    pub(super) service_id: Option<String>,
-    pub(super) config: Option<ConfigId>,
-    pub(super) delivery: Delivery,
-    account: Option<AccountId>,
-}
-
-pub(crate) struct DeliveryLog {
-    log: RecentLog<DeliveryRecord>,
+/// Follows each change until all clients of this member have it, and then writes the outcome to the event log.
+#[derive(Default)]
+pub(crate) struct DeliveryTracker {
     new_changes: Mutex<(Vec<TrackedChange>, QueueShares)>,
     sampler: Mutex<Sampler>,
 }
@@ -85,16 +70,6 @@ struct Receiver {
 struct Progress {
     delivery: Delivery,
     late: BTreeSet<String>,
-}
-
-/// Asks a member how the changes with these revisions reached its clients.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct DeliveriesQuery(pub(crate) BTreeSet<i64>);
-
-impl MemberQuery for DeliveriesQuery {
-    const NAME: &'static str = "deliveries";
-    const ENCODING: QueryEncoding = QueryEncoding::Json;
-    type Answer = Vec<DeliveryRecord>;
 }
 
 impl Receiver {
@@ -151,11 +126,10 @@ impl TrackedChange {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
-    fn receivers(&self, catalog: &Catalog, member: &MemberHandle) -> Vec<Receiver> {
+    fn receivers(&self, system: &SystemCaller) -> Vec<Receiver> {
         match &self.subject {
             ChangedSubject::Service(id) => {
-                let found = catalog.own_subscribers(std::slice::from_ref(id.directory()));
+                let found = system.catalog().own_subscribers(std::slice::from_ref(id.directory()));
                 let subscribers = found
                     .iter()
                     .map(|one| &one.subscriber)
@@ -165,10 +139,10 @@ impl TrackedChange {
                     .collect()
             }
             ChangedSubject::Config(id) => {
-                let Ok(config) = member.read(|state| Config::read(state, id)) else {
+                let Ok(config) = system.member().read(|state| Config::read(state, id)) else {
                     return Vec::new();
                 };
-                let listeners = catalog.own_listeners(id).into_iter();
+                let listeners = system.catalog().own_listeners(id).into_iter();
                 listeners
                     .filter(|one| is_affected(&config, one, self.revision))
                     .filter_map(|one| Receiver::new(one.is_current, &one.label, one.address))
@@ -178,8 +152,8 @@ impl TrackedChange {
     }
 
     /// Returns whether the delivery is over.
-    fn sample(&mut self, catalog: &Catalog, member: &MemberHandle) -> bool {
-        let receivers = self.receivers(catalog, member);
+    fn sample(&mut self, system: &SystemCaller) -> bool {
+        let receivers = self.receivers(system);
         let now = Instant::now();
         let age = now.saturating_duration_since(self.started_at);
         self.next_sample_at = now + age.min(MAX_SAMPLE_INTERVAL);
@@ -200,6 +174,7 @@ impl TrackedChange {
         };
         (delivery.notified + delivery.missed > 0).then_some(DeliveryRecord {
             revision: self.revision,
+            at: wall_time(),
             namespace,
             path,
             service_id,
@@ -213,7 +188,7 @@ impl TrackedChange {
     }
 }
 
-impl InstanceObserver for DeliveryLog {
+impl InstanceObserver for DeliveryTracker {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
         if change.origin != ChangeOrigin::Provisional && orana_state::drain::applies_to(change.directory) {
             self.track(change.zxid, change.account, || {
@@ -230,17 +205,7 @@ impl InstanceObserver for DeliveryLog {
     }
 }
 
-impl DeliveryLog {
-    pub(crate) fn open(directory: &Path) -> DeliveryLog {
-        DeliveryLog {
-            log: RecentLog::open(directory.join("deliveries.jsonl"), MAX_RECORDS, |record| {
-                Charge::one(record.account, NamespaceId::owner_of(&record.namespace))
-            }),
-            new_changes: Mutex::default(),
-            sampler: Mutex::default(),
-        }
-    }
-
+impl DeliveryTracker {
     /// Called while the state is locked. Under load, it returns before `subject` allocates anything.
     fn track(&self, revision: Zxid, account: Option<AccountId>, subject: impl FnOnce() -> Option<ChangedSubject>) {
         let (changes, shares) = &mut *self.new_changes.lock();
@@ -262,7 +227,24 @@ impl DeliveryLog {
         }
     }
 
-    pub(crate) fn is_due(&self, now: Instant) -> bool {
+    pub(crate) async fn run(self: Arc<Self>, system: SystemCaller) {
+        loop {
+            tokio::time::sleep(ROUND_INTERVAL).await;
+            if !self.is_due(Instant::now()) {
+                continue;
+            }
+            let system = system.clone();
+            let round = self.blocking(move |tracker| {
+                tracker.sample(&system);
+                Ok(())
+            });
+            if let Err(error) = round.await {
+                tracing::warn!(%error, "cannot track the delivery of changes");
+            }
+        }
+    }
+
+    fn is_due(&self, now: Instant) -> bool {
         let sampler = self.sampler.lock();
         let has_work =
             !self.new_changes.lock().0.is_empty() || sampler.changes.iter().any(|one| one.next_sample_at <= now);
@@ -270,7 +252,7 @@ impl DeliveryLog {
     }
 
     /// Samples the changes that are due, and records those whose delivery is over. Blocks.
-    pub(crate) fn sample(&self, catalog: &Catalog, member: &MemberHandle) {
+    pub(crate) fn sample(&self, system: &SystemCaller) {
         let started_at = Instant::now();
         let mut changes = std::mem::take(&mut self.sampler.lock().changes);
         changes.extend(std::mem::take(&mut *self.new_changes.lock()).0);
@@ -280,23 +262,13 @@ impl DeliveryLog {
         let later = changes.split_off(due);
         changes = take_turns(changes, TrackedChange::charge);
         changes.extend(later);
-        let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| {
-            change.sample(catalog, member)
-        });
+        let finished = changes.extract_if(..due.min(MAX_SAMPLES_PER_ROUND), |change| change.sample(system));
         let records = Vec::from_iter(finished.filter_map(TrackedChange::into_record));
         *self.sampler.lock() = Sampler {
             changes,
             resumes_at: Some(Instant::now() + started_at.elapsed() * PAUSE_FACTOR),
         };
-        if !records.is_empty()
-            && let Err(error) = self.log.append(&records)
-        {
-            tracing::debug!(%error, "cannot write the deliveries of changes");
-        }
-    }
-
-    pub(crate) fn find(&self, revisions: &BTreeSet<i64>) -> Vec<DeliveryRecord> {
-        self.log.find(|record| revisions.contains(&record.revision))
+        records.into_iter().for_each(|record| system.record_delivery(record));
     }
 }
 
@@ -319,20 +291,14 @@ mod tests {
 
     #[test]
     fn a_flood_of_changes_does_not_displace_the_delivery_of_another_account() {
-        let directory = tempfile::tempdir().unwrap();
-        let deliveries = DeliveryLog::open(directory.path());
+        let deliveries = DeliveryTracker::default();
         for revision in 1..=1_000 {
             let account = AccountId::new(if revision == 1_000 { "ann" } else { "eve" });
             deliveries.path_changed("/dubbo/config/G/pay", Zxid(revision), Some(account));
         }
-        let record_last = || {
-            let mut change = deliveries.new_changes.lock().0.pop().unwrap();
-            change.progress.delivery.notified = 1;
-            change.into_record().unwrap()
-        };
-        deliveries.log.append(&[record_last()]).unwrap();
-        deliveries.log.append(&vec![record_last(); 2 * MAX_RECORDS]).unwrap();
-        assert_eq!(deliveries.find(&BTreeSet::from([1_000])).len(), 1);
+        let (tracked, _) = &*deliveries.new_changes.lock();
+        assert!(tracked.len() < 1_000);
+        assert_eq!(tracked.last().map(|change| change.revision), Some(1_000));
     }
 
     #[test]

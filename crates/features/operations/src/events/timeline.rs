@@ -9,21 +9,20 @@ use orana_api::Side;
 use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::problems::ProblemSeverity;
 use orana_api::timeline::{Delivery, EventType, GetTimeline, MemberEvent, MemberEventKind, Timeline, TimelineEvent};
-use orana_catalog::configs_of;
+use orana_catalog::{Records, configs_of};
 use orana_core::audit::{AuditCategory, AuditEvent};
-use orana_kernel::events::EventQuery;
+use orana_kernel::audit::AuditQuery;
+use orana_kernel::events::{DeliveryRecord, EventQuery};
 use orana_kernel::search_words::SearchWords;
+use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
+use orana_state::InstanceEvent;
 use orana_state::audit::AuditEntry;
-use orana_state::{InstanceEvent, State};
 use orana_transport::ApiResult;
 
-use super::deliveries::{DeliveriesQuery, DeliveryRecord};
-use super::member_log::MemberEventsQuery;
-use super::{describe, is_crash, is_protected};
+use super::{describe, is_crash};
 use crate::Operations;
-use crate::audit::{self, AuditQuery};
-use crate::limits::wait_for_turn;
+use crate::configs::{AuditSearch, describe_change_row};
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
 const TROUBLE_EVENTS: [InstanceEvent; 6] = [
@@ -99,8 +98,8 @@ fn of_instance(entry: EventEntry) -> TimelineEvent {
     }
 }
 
-fn of_change(state: &State, entry: &AuditEntry, caller: &Caller) -> Option<TimelineEvent> {
-    let change = audit::describe_row(state, entry, caller);
+fn of_change(records: &Records, entry: &AuditEntry) -> Option<TimelineEvent> {
+    let change = describe_change_row(records, entry);
     Some(TimelineEvent {
         at: entry.at,
         event_type: type_of_change(entry)?,
@@ -163,9 +162,8 @@ fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
 
 impl Operations {
     /// Lists the newest events of all types.
-    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> ApiResult<Timeline> {
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let limit = pages.size()?;
         let now = wall_time();
         let from = request.from.map(|time| time.resolve(now));
@@ -190,19 +188,17 @@ impl Operations {
                 limit,
                 ..EventQuery::default()
             };
-            let entries = self.search_events(caller, query).await;
+            let entries = self.kernel.search_events(caller, query).await;
             events.extend(entries.iter().map(describe).map(of_instance));
         }
         if has_type(EventType::Cluster) {
             let words = SearchWords::new(Some(&text));
-            let of_members = self.member_events().await.into_iter().map(of_member);
+            let of_members = self.kernel.member_events().await.into_iter().map(of_member);
             events.extend(of_members.filter(|event| {
                 from <= Some(event.at) && to.is_none_or(|to| event.at <= to) && words.occur_in(&event.summary)
             }));
         }
         let changes = AuditQuery {
-            words: text,
-            skips_lines: true,
             namespace: request.namespace,
             hides_routine: true,
             from,
@@ -210,13 +206,15 @@ impl Operations {
             before: None,
             limit: if only_problems { 0 } else { limit },
         };
-        let viewer = caller.clone();
-        let changes = self.blocking(move |operations| {
+        let records = self.kernel.records(caller);
+        let changes = self.blocking(move |_| {
             let _permit = permit;
-            let state = operations.member.clone_state();
-            let entries = changes.search(&state, &viewer, |entry| type_of_change(entry).is_some_and(has_type));
+            let search = AuditSearch::new(&text, true);
+            let entries = changes.search(&records, |entry| {
+                type_of_change(entry).is_some_and(has_type) && search.matches(&records, entry)
+            });
             Ok(Vec::from_iter(
-                entries.iter().filter_map(|entry| of_change(&state, entry, &viewer)),
+                entries.iter().filter_map(|entry| of_change(&records, entry)),
             ))
         });
         events.extend(changes.await?);
@@ -226,30 +224,13 @@ impl Operations {
         events.truncate(limit);
 
         let revisions = BTreeSet::from_iter(events.iter().filter_map(revision_of));
-        let mut records = Vec::from_iter(self.member.ask(&DeliveriesQuery(revisions)).await.partial().flatten());
-        let state = self.member.clone_state();
-        let is_hidden = |record: &DeliveryRecord| match &record.config {
-            Some(id) => id.is_protected(&state),
-            None => is_protected(&state, &record.namespace, &record.path),
-        };
-        // A guest may not see clients.
-        records.retain(|record| {
-            !caller.is_guest()
-                && caller.sees(&record.namespace, &record.path)
-                && (caller.overrides_acls() || !is_hidden(record))
-        });
+        let oldest = events.last().map_or(now, |event| event.at);
+        let records = self.kernel.deliveries(caller, revisions, oldest).await;
         add_deliveries(&mut events, &records);
         let selected = pages.of(&events)?;
         Ok(Timeline {
             page: selected.page,
             events: selected.rows,
         })
-    }
-
-    /// The events of all members that respond, the newest one first.
-    pub(crate) async fn member_events(&self) -> Vec<MemberEvent> {
-        let mut events = Vec::from_iter(self.member.ask(&MemberEventsQuery).await.partial().flatten());
-        events.sort_by(|one, other| (other.at, &other.member).cmp(&(one.at, &one.member)));
-        events
     }
 }

@@ -1,7 +1,6 @@
 //! All registrations of a host or a process.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::applications::{AddressDetails, AddressRegistration, GetAddress};
@@ -17,7 +16,7 @@ impl Operations {
     /// Shows all registrations of a host or a process, and its drains.
     pub async fn get_address(self: &Arc<Self>, caller: &Caller, request: GetAddress) -> ApiResult<AddressDetails> {
         let address = parse_address("host", &request.host)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let words = SearchWords::new(request.q.as_deref());
         let mut services = services_in(&view, request.namespace.as_deref());
         services.retain(|service| {
@@ -39,10 +38,11 @@ impl Operations {
         }
         let now = wall_time();
         let selected = self
+            .kernel
             .pages(&request)
             .describing(&found, |(service_health, side, instance)| {
                 let lease = instance.primary().lease;
-                let remaining = lease.and_then(|lease| self.member.lease_remaining(lease, Instant::now()));
+                let remaining = lease.and_then(|lease| self.kernel.lease_remaining(lease));
                 AddressRegistration {
                     process: describe_process(instance, *side, service_health.disabling_rule(instance), now),
                     service: service_health.service.id.to_string(),

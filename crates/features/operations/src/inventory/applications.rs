@@ -12,6 +12,7 @@ use orana_api::applications::{
 };
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{may_read_details, services_in};
 use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
@@ -191,7 +192,7 @@ impl Operations {
         caller: &Caller,
         request: ListApplications,
     ) -> ApiResult<ApplicationList> {
-        let services = services_in(&self.catalog.view(caller).await?, request.namespace.as_deref());
+        let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_deref());
         let rates = CallRates::read(self, GroupBy::Application).await;
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -200,6 +201,7 @@ impl Operations {
                 words.occur_in(key.name) || summary.releases.iter().any(|release| words.occur_in(release))
             });
             let selected = operations
+                .kernel
                 .pages(&request)
                 .describing(&found, |(key, summary)| Application {
                     name: key.name.to_owned(),
@@ -251,19 +253,21 @@ impl Operations {
                 (*namespace, instance.address.to_string(), instance.process_id())
             });
             let now = wall_time();
-            let selected = operations
-                .pages(&request)
-                .describing(&processes, |(namespace, side, instance)| {
-                    let mut of_namespace = standings
-                        .iter()
-                        .filter(|service_health| *service_health.service.id.namespace == **namespace);
-                    let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
-                    ApplicationInstance {
-                        process: describe_process(instance, *side, rule, now),
-                        namespace: (*namespace).to_owned(),
-                        calls: rates.of(&instance.address.to_string()),
-                    }
-                })?;
+            let selected =
+                operations
+                    .kernel
+                    .pages(&request)
+                    .describing(&processes, |(namespace, side, instance)| {
+                        let mut of_namespace = standings
+                            .iter()
+                            .filter(|service_health| *service_health.service.id.namespace == **namespace);
+                        let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
+                        ApplicationInstance {
+                            process: describe_process(instance, *side, rule, now),
+                            namespace: (*namespace).to_owned(),
+                            calls: rates.of(&instance.address.to_string()),
+                        }
+                    })?;
 
             let ids = |is_wanted: &dyn Fn(&ServiceHealth) -> bool| {
                 let wanted = standings.iter().filter(|service_health| is_wanted(service_health));
@@ -297,7 +301,7 @@ impl Operations {
         Ok(ApplicationGraph {
             callers: neighbors(&standings, &request.name, Side::Provider, &rates),
             called: neighbors(&standings, &request.name, Side::Consumer, &rates),
-            revision: self.revision(),
+            revision: self.kernel.revision(),
             name: request.name,
         })
     }
@@ -309,7 +313,7 @@ impl Operations {
         name: &str,
         namespace: Option<&str>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let book = self.rule_index(&view).await?;
         let services = self.services_around(&view, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;

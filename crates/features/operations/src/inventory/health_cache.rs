@@ -11,6 +11,7 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_catalog::{Service, ServiceId};
+use orana_kernel::Blocking;
 use orana_kernel::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
 use orana_member::panic_policy::Mutex;
 use orana_transport::ApiResult;

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
@@ -144,10 +143,9 @@ fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i
 
 impl Operations {
     /// Shows one instance of a service.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_instance(self: &Arc<Self>, caller: &Caller, request: GetInstance) -> ApiResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
@@ -165,9 +163,7 @@ impl Operations {
         let lease_ms = self
             .member
             .read_instances(|state| Some(u64::from(state.lease(primary.lease?)?.period_ms)));
-        let remaining = primary
-            .lease
-            .and_then(|id| self.member.lease_remaining(id, Instant::now()));
+        let remaining = primary.lease.and_then(|id| self.kernel.lease_remaining(id));
         let renewed_ms_ago = lease_ms
             .zip(remaining)
             .map(|(period, left)| period.saturating_sub(left.as_millis() as u64));
@@ -191,7 +187,7 @@ impl Operations {
                 .iter()
                 .any(|one| one.lease.is_none() && one.protocol.is_some()),
             check: self
-                .catalog
+                .kernel
                 .health_check(&owner_of(&service, provider), provider)
                 .map(describe_check),
             registered_weight: registered.weight / provider.weight_unit(),

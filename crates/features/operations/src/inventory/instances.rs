@@ -13,6 +13,7 @@ use orana_api::services::{
 use orana_api::{Side, TextList, message};
 use orana_catalog::{Instance, Service, SettingChange};
 use orana_core::Timestamp;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
 use orana_kernel::masking::sees_service_secrets;
 use orana_kernel::search_words::SearchWords;
@@ -154,7 +155,7 @@ impl Operations {
                 (is_serving, provider.address.host.len(), provider.address.to_string())
             });
             let now = wall_time();
-            let selected = operations.pages(&request).describing(&providers, |provider| {
+            let selected = operations.kernel.pages(&request).describing(&providers, |provider| {
                 let rule = service_health.disabling_rule(provider);
                 describe(&service_health.service, provider, rule, &caller, &rates, now)
             })?;
@@ -168,7 +169,7 @@ impl Operations {
 
     /// Lists the registered consumers, then the other subscribers, such as gateways and Spring clients.
     pub async fn list_consumers(self: &Arc<Self>, caller: &Caller, request: ListConsumers) -> ApiResult<ConsumerList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service_health = self.current_health(&view, find_service(&view, caller, wanted)?).await?;
         let service = &service_health.service;
@@ -186,6 +187,7 @@ impl Operations {
         let consumers = service.consumers(&service_health.subscribers).into_iter();
         let rows = consumers.filter_map(|consumer| describe_consumer(service, consumer));
         let selected = self
+            .kernel
             .pages(&request)
             .of(&Vec::from_iter(rows.filter(|row| words.is_empty() || has_words(row))))?;
         Ok(ConsumerList {
@@ -200,7 +202,7 @@ impl Operations {
         caller: &Caller,
         request: CompareInstances,
     ) -> ApiResult<Comparison> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let service = find_service(
             &view,
             caller,
@@ -222,7 +224,6 @@ impl Operations {
     }
 
     /// Switches an instance off or on, or sets its weight, metadata or health check.
-    #[expect(clippy::disallowed_methods, reason = "reads the setting that the caller has written")]
     pub async fn change_instance(
         self: &Arc<Self>,
         caller: &Caller,
@@ -230,7 +231,7 @@ impl Operations {
     ) -> ApiResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
+        let service = find_service(&self.kernel.view(caller).await?, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
         reject_remote(provider)?;
         let owner = owner_of(&service, provider);
@@ -251,12 +252,12 @@ impl Operations {
         if service.id.key().is_some() && request.enabled == Some(true) && has_zero_weight {
             change.weight = Some(provider.primary().record(&address).weight);
         }
-        self.catalog
+        self.kernel
             .change_setting(caller, &owner, &provider.key(), &change)
             .await?;
 
         let rates = CallRates::read(self, GroupBy::Host).await;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         if let Ok(current) = find_service(&view, caller, wanted) {
             let health = self.service_health(&view, current).await?;
             if let Ok(changed) = provider_at(&health.service, &address) {
@@ -278,7 +279,7 @@ impl Operations {
         caller: &Caller,
         wanted: ServiceRef<'_>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let service = find_service(&view, caller, wanted)?;
         self.service_health(&view, service).await
     }

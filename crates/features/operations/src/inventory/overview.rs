@@ -6,24 +6,25 @@ use orana_access::Caller;
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
+use orana_kernel::audit::AuditQuery;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
 use super::applications::summarize;
 use super::trends::RegistrySample;
 use crate::Operations;
-use crate::audit::{self, AuditQuery};
+use crate::configs::describe_change_row;
 
 const LATEST_CHANGES: usize = 6;
 
 impl Operations {
     /// Shows totals, and the problems that need an operator.
-    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
     pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> ApiResult<Overview> {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
-            let state = report.view.state();
+            let records = report.view.records();
             let is_readable = |namespace: &&str| !caller.is_guest() && caller.sees_all_below(namespace, "/");
             let trend = request.namespace.as_deref().filter(is_readable).map(|namespace| {
                 let current = RegistrySample::new(&report, wall_time());
@@ -35,7 +36,7 @@ impl Operations {
                 limit: LATEST_CHANGES,
                 ..AuditQuery::default()
             };
-            let changes = latest.search(state, &caller, |entry| {
+            let changes = latest.search(records, |entry| {
                 let event = &entry.note.event;
                 !event.is_rejection()
                     && !matches!(event, AuditEvent::LoggedIn { .. } | AuditEvent::BackupStarted { .. })
@@ -63,7 +64,7 @@ impl Operations {
                 muted: report.muted,
                 changes: changes
                     .iter()
-                    .map(|entry| audit::describe_row(state, entry, &caller))
+                    .map(|entry| describe_change_row(records, entry))
                     .collect(),
                 ports: ports
                     .map(|port| (port.protocol.name().to_owned(), port.address.to_string()))

@@ -10,6 +10,8 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_catalog::View;
 use orana_core::Timestamp;
+use orana_kernel::Blocking;
+use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
 use orana_kernel::fair_share::{Charge, truncate_each, truncate_fairly};
 use orana_kernel::lookup::{may_read_details, services_in};
@@ -23,7 +25,6 @@ use super::problems::{
     complete_problems, crashed_service_ids, find_problems, is_of_application, join_losses, provider_account,
 };
 use super::service_health::ServiceHealth;
-use crate::audit::AuditQuery;
 use crate::clients::ClientSurvey;
 use crate::configs::{find_rules, open_canary_releases, stopped_rollouts};
 use crate::deployments::DrainRecord;
@@ -149,7 +150,7 @@ impl Operations {
         if names.len() <= MAX_CRASHED_NAMES {
             query.subjects = names.into_iter().collect();
         }
-        let losses = self.search_events(caller, query).await;
+        let losses = self.kernel.search_events(caller, query).await;
         let sources = ProblemSources {
             now,
             removals: self.removals_after(caller, &losses, services).await,
@@ -166,13 +167,12 @@ impl Operations {
     }
 
     /// The problems in one namespace or in all, and those of the cluster.
-    #[expect(clippy::disallowed_methods, reason = "each source of problems filters by caller")]
     pub(crate) async fn problem_report(
         self: &Arc<Self>,
         caller: &Caller,
         namespace: Option<String>,
     ) -> ApiResult<ProblemReport> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let book = self.rule_index(&view).await?;
         let now = wall_time();
         let departures = EventQuery {
@@ -194,9 +194,9 @@ impl Operations {
         };
         let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
             self.shared_health(&book, services_in(&view, namespace.as_deref())),
-            self.search_events(caller, departures),
-            self.search_events(caller, losses),
-            Box::pin(self.search_events(caller, expiries)),
+            self.kernel.search_events(caller, departures),
+            self.kernel.search_events(caller, losses),
+            Box::pin(self.kernel.search_events(caller, expiries)),
             self.server_problems(caller),
             self.error_jumps(caller, namespace.as_deref()),
         );
@@ -204,7 +204,7 @@ impl Operations {
         let member_events = if losses.is_empty() {
             Vec::new()
         } else {
-            self.member_events().await
+            self.kernel.member_events().await
         };
         let removals = self.removals_after(caller, &losses, &services).await;
         // A guest may not see clients.
@@ -253,7 +253,7 @@ impl Operations {
                 expiries: expiries.iter().map(events::describe).collect(),
                 removals,
                 crashes: losses.iter().map(events::describe).collect(),
-                rejections: rejections.search(state, &caller, is_of_application),
+                rejections: rejections.search(view.records(), is_of_application),
                 rules: rules.iter().map(|rule| rule.summarize(&view, &caller)).collect(),
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
@@ -312,7 +312,8 @@ impl Operations {
             limit_of_a_share: Some(MAX_LOSSES_OF_A_SHARE),
             ..EventQuery::default()
         };
-        self.search_events(caller, query)
+        self.kernel
+            .search_events(caller, query)
             .await
             .iter()
             .map(events::describe)
@@ -320,7 +321,6 @@ impl Operations {
     }
 
     /// The state of the services that the caller may see, and its problems.
-    #[expect(clippy::disallowed_methods, reason = "the accounts of leases only share the limit")]
     pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> ApiResult<ServiceMetrics> {
         let report = self.problem_report(caller, None).await?;
         self.blocking(move |operations| {

@@ -10,6 +10,7 @@ use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service};
 use orana_core::is_secret_name;
+use orana_kernel::Blocking;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::lookup::{has_words, may_read_details, registrations_at, services_in};
 use orana_kernel::masking::mask_text;
@@ -148,13 +149,12 @@ fn rule_hit(id: &ConfigId) -> SearchHit {
 
 impl Operations {
     /// Finds addresses, applications, services, methods, instances and configurations.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> ApiResult<SearchResult> {
         let text = request.q.trim().to_owned();
         if text.is_empty() {
             return Err(ApiError::missing("q"));
         }
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let namespace = request.namespace.as_deref();
         let services = services_in(&view, namespace);
         let words = SearchWords::new(Some(&text));
@@ -227,7 +227,7 @@ impl Operations {
             limit: MAX_HITS,
             ..EventQuery::default()
         };
-        let entries = self.search_events(caller, query).await;
+        let entries = self.kernel.search_events(caller, query).await;
         let named = entries
             .iter()
             .map(events::describe)

@@ -9,6 +9,7 @@ use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Subscriber, View};
 use orana_core::Timestamp;
+use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;

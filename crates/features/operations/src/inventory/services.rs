@@ -12,6 +12,7 @@ use orana_api::services::{
 use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
 use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, View};
 use orana_core::{ServiceKey, Timestamp};
+use orana_kernel::Blocking;
 use orana_kernel::events::EventQuery;
 use orana_kernel::lookup::{ServiceRef, find_service, has_words, may_read_details, nearest_service, services_in};
 use orana_kernel::paging::SortKey;
@@ -169,10 +170,9 @@ fn retain_wanted(standings: &mut Vec<Arc<ServiceHealth>>, view: &View, request: 
 
 impl Operations {
     /// Lists services with their numbers.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_services(self: &Arc<Self>, caller: &Caller, request: ListServices) -> ApiResult<ServiceList> {
-        let view = self.catalog.view(caller).await?;
-        let pages = self.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
+        let view = self.kernel.view(caller).await?;
+        let pages = self.kernel.pages(&request).with_max_size(MAX_SERVICES_OF_PAGE);
         // The totals and the hints of a search need all services. The plain list of one application does not.
         let only_application = request
             .app
@@ -251,9 +251,8 @@ impl Operations {
     }
 
     /// Shows one service, with the reason if it has no provider.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn get_service(self: &Arc<Self>, caller: &Caller, request: GetService) -> ApiResult<ServiceDetails> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let service = find_service(
             &view,
             caller,
@@ -276,7 +275,7 @@ impl Operations {
             methods: test_calls::methods(view.state(), &service)?,
             mapped_applications: service.mapped_applications.clone(),
             mapped_providers: service.mapped_providers.len(),
-            listed_as_healthy: self.catalog.listed_as_healthy(&service).len(),
+            listed_as_healthy: self.kernel.listed_as_healthy(&service).len(),
             provided_elsewhere: elsewhere.collect(),
             last_departure: self.last_departure(caller, &view, &service).await,
         })
@@ -284,7 +283,7 @@ impl Operations {
 
     /// Removes a service that has no instances and no consumers.
     pub async fn remove_service(self: &Arc<Self>, caller: &Caller, request: RemoveService) -> ApiResult<Written> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let service = find_service(
             &view,
             caller,
@@ -319,7 +318,7 @@ impl Operations {
             limit: MAX_DEPARTURES,
             ..EventQuery::default()
         };
-        let departures = self.search_events(caller, query).await;
+        let departures = self.kernel.search_events(caller, query).await;
         let ids = provider_ids(service, |id| {
             let mut applications = view.in_directory(id.directory());
             applications.any(|application| application.provider_count() > 0)

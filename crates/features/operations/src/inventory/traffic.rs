@@ -13,6 +13,7 @@ use orana_api::traffic::{
 use orana_api::{Message, message};
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_core::Address;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::is_secret_entry;
 use orana_member::wall_time;
@@ -192,7 +193,7 @@ fn retain_callees(standings: &mut Vec<Arc<ServiceHealth>>, applications: &BTreeS
 impl Operations {
     /// Shows the callers and callees of a service, and the share of each instance.
     pub async fn get_traffic(self: &Arc<Self>, caller: &Caller, request: GetTraffic) -> ApiResult<ServiceTraffic> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let namespace = service.id.namespace.clone();
@@ -233,7 +234,7 @@ impl Operations {
         let caller = caller.clone();
         self.blocking(move |operations| {
             let shares =
-                of_rules.unwrap_or_else(|| plain_shares(&service, &operations.catalog.listed_as_healthy(&service)));
+                of_rules.unwrap_or_else(|| plain_shares(&service, &operations.kernel.listed_as_healthy(&service)));
             for provider in service.providers() {
                 let address = provider.address.to_string();
                 let share = describe_share(provider, shares.get(&address), weighted.contains(&address));

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use orana_api::overview::{NamespaceSample, OpenProblemKind, TREND_STEP};
 use orana_core::Timestamp;
+use orana_kernel::{Blocking, SystemCaller};
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 
@@ -85,12 +86,11 @@ impl TrendHistory {
 
 impl Operations {
     /// Runs until it is dropped. A sample that fails leaves a gap in the charts.
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
-    pub(crate) async fn sample_trends(self: &Arc<Self>) {
+    pub(crate) async fn sample_trends(self: Arc<Self>, system: SystemCaller) {
         tokio::time::sleep(FIRST_SAMPLE_DELAY).await;
         loop {
             let sample = async {
-                let report = self.problem_report(&self.access.unrestricted_viewer(), None).await?;
+                let report = self.problem_report(system.viewer(), None).await?;
                 self.blocking(move |_| Ok(RegistrySample::new(&report, wall_time())))
                     .await
             };

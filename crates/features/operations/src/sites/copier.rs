@@ -1,5 +1,4 @@
 //! Writes the pages of another site into the state, and keeps count of the copies.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::hash::RandomState;
@@ -9,6 +8,7 @@ use futures_util::future::join_all;
 use orana_api::site_offer::OfferedDirectory;
 use orana_catalog::{Author, CatalogError, LinkRecord, ServiceId, SiteDocumentPlan};
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_member::MemberError;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
@@ -88,7 +88,7 @@ impl SiteCopier {
     pub(super) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
         if !directories.is_empty() {
             let count = self.tally.count;
-            let share = self.operations.member.state_usage().max_bytes / 100 * SHARE_PERCENT;
+            let share = self.operations.kernel.members().state_usage().max_bytes / 100 * SHARE_PERCENT;
             let payers = self.note_accounts(&directories);
             let plan = self.with_state(move |planner, state| {
                 let has_room = |directory: &ServiceDirectory| {

@@ -1,5 +1,4 @@
 //! Follows one other site. It runs at the leader, and no local write waits for it.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,5 +1,4 @@
 //! The lease of a link, which owns its copies, and the time since which the other site is silent.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::time::Instant;
 

@@ -8,6 +8,7 @@ use orana_access::{AccessScopes, Caller, Role, RoleBinding};
 use orana_api::ProblemCode;
 use orana_api::site_offer::{OfferPage, OfferedDirectory, OfferedInstance, ReadOffer};
 use orana_catalog::{OfferedEntry, REVISION_KEY, offered_document};
+use orana_kernel::Blocking;
 use orana_state::{InstanceKind, ServiceDirectory, State};
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
@@ -140,7 +141,7 @@ impl Operations {
     /// If this site has no name, or this member no quorum.
     pub async fn read_offer(self: &Arc<Self>, caller: &Caller, request: ReadOffer) -> ApiResult<OfferPage> {
         let nameless = || ApiError::conflict("this site has no name; start its members with `--site NAME`");
-        let site = self.catalog.site().ok_or_else(nameless)?;
+        let site = self.kernel.site().ok_or_else(nameless)?;
         let view = Arc::new(OfferView {
             caller: caller.clone(),
             filter: link_filter(&request.namespaces, &request.services)?,
@@ -164,7 +165,7 @@ impl Operations {
                 return Ok(OfferPage {
                     site: site.to_owned(),
                     waited_ms: (started - arrived).as_millis() as u64,
-                    members: self.member.members().len(),
+                    members: self.kernel.members().list().len(),
                     token_can_write: caller
                         .account()
                         .is_some_and(|account| account.role() > Some(Role::Reader)),
@@ -176,15 +177,15 @@ impl Operations {
             tokio::select! {
                 _ = changes.changed() => sleep_until(rested.min(deadline)).await,
                 () = sleep_until(deadline) => {}
-                () = self.stopped() => return Err(ApiError::new(ProblemCode::Unavailable, "shutting down")),
+                () = self.kernel.stopped() => return Err(ApiError::new(ProblemCode::Unavailable, "shutting down")),
             }
         }
     }
 
     /// The lists of a minority can be old, and have provisional instances.
     fn check_offering(&self) -> ApiResult<()> {
-        self.member.check_quorum()?;
-        if self.member.is_provisional() {
+        self.kernel.members().check_quorum()?;
+        if self.kernel.members().is_provisional() {
             let detail = "this member still merges its provisional registrations";
             return Err(ApiError::new(ProblemCode::Unavailable, detail));
         }
@@ -192,7 +193,6 @@ impl Operations {
     }
 
     /// Blocks.
-    #[expect(clippy::disallowed_methods, reason = "a shared log, which `OfferView` filters")]
     fn read_page(&self, view: &OfferView, cursor: Option<&str>) -> OfferPage {
         let mut offer = self.sites.offer.lock();
         if offer.is_none() && cursor.is_some() {
@@ -204,7 +204,7 @@ impl Operations {
             read_at: Instant::now(),
         });
         // In this order, so that the log contains at least this revision.
-        let revision = self.revision();
+        let revision = self.kernel.revision();
         let generation = Some(self.catalog.generation());
         if offer.generation != generation {
             let listings = self.catalog.listings();

@@ -14,13 +14,13 @@ use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, Vie
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
+use orana_kernel::record_change;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{InstanceRecord, State};
 use orana_transport::ApiResult;
 
 use super::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
-use crate::operations::record_change;
 use crate::{Operations, sites};
 
 /// The number of interfaces that the reasons of one application name.
@@ -59,7 +59,6 @@ fn applications_for_policy(view: &View, interface: &Service, policy: SitePolicy)
 }
 
 /// Says that the calls of an interface leave this site through an application, if they can.
-#[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
 fn find_detour(view: &View, interface: &Service, links: &[SiteLink]) -> Option<Message> {
     let applications = mapped_applications(view, interface);
     let describe = |application: &Arc<Service>| describe_selection(view.state(), application, links);
@@ -128,17 +127,16 @@ impl Operations {
         caller: &Caller,
         request: GetServiceSites,
     ) -> ApiResult<ServiceSites> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         self.service_sites(caller, &view, &service).await
     }
 
     /// Sets the policy of a service, and of the applications that Dubbo 3 maps it to.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn set_site_policy(self: &Arc<Self>, caller: &Caller, request: SetSitePolicy) -> ApiResult<ServiceSites> {
-        self.catalog.catch_up().await?;
-        let view = self.catalog.view(caller).await?;
+        self.kernel.catch_up().await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
         let service = find_service(&view, caller, wanted)?;
         let policy = match request.policy {
@@ -157,7 +155,7 @@ impl Operations {
         let mut writes = Vec::new();
         for id in &changed {
             // A policy puts instances into a list or takes them out, as a setting does.
-            self.catalog.check_right_to_settings(caller, id.directory(), &action)?;
+            self.kernel.check_right_to_settings(caller, id.directory(), &action)?;
             writes.push(policy.write(id.directory(), id.key()));
         }
         if !writes.is_empty() {
@@ -166,22 +164,21 @@ impl Operations {
                 services: changed.iter().map(ServiceId::audited).collect(),
             };
             let note = AuditNote::new(event, request.reason.as_deref());
-            self.commit(caller, note, record_change(writes)).await??;
+            self.kernel.commit(caller, note, record_change(writes)).await??;
         }
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         // A service that only its policy has kept is gone now.
         let present = view.services().find(|other| other.id == service.id);
         self.service_sites(caller, &view, present.unwrap_or(&service)).await
     }
 
     /// Lists the services whose policy is not `fallback`.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub async fn list_site_policies(
         self: &Arc<Self>,
         caller: &Caller,
         request: ListSitePolicies,
     ) -> ApiResult<SitePolicyList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let mut policies = Vec::new();
         for service in services_in(&view, request.namespace.as_deref()) {
             let policy = policy_of(view.state(), &service.id);
@@ -196,12 +193,6 @@ impl Operations {
         })
     }
 
-    /// The name of this site: the setting `site`.
-    pub fn site(&self) -> Option<&str> {
-        self.catalog.site()
-    }
-
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     pub(crate) async fn service_sites(
         self: &Arc<Self>,
         caller: &Caller,
@@ -233,7 +224,7 @@ impl Operations {
         }
         Ok(ServiceSites {
             revision: view.revision,
-            site: self.site().map(str::to_owned),
+            site: self.kernel.site().map(str::to_owned),
             own,
             applications: applications
                 .iter()

@@ -1,5 +1,4 @@
 //! Runs a follower for each link while this member leads.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -75,7 +74,7 @@ impl Operations {
     }
 
     fn follows_sites(&self) -> bool {
-        self.member.is_leader() && self.member.has_quorum()
+        self.kernel.members().is_in_charge()
     }
 
     /// Runs until it is dropped, which ends the followers, too.
@@ -146,7 +145,7 @@ impl Operations {
     }
 
     fn prepare_link(&self, name: &str) -> Result<(LinkRecord, SiteConnection), String> {
-        let own_site = self.catalog.site();
+        let own_site = self.kernel.site();
         let own_site = own_site.ok_or("the leader of this site has no name; start all members with `--site NAME`")?;
         let link = self.member.read(|state| LinkRecord::read(state, name));
         let link = link.map_err(|error| format!("{error}; add the site again"))?;

@@ -22,11 +22,11 @@ use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service, describe_health};
 use orana_core::Timestamp;
 use orana_kernel::lookup::{may_read_details, services_in};
+use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
 use crate::Operations;
-use crate::limits::wait_for_turn;
 use labels::LabelSet;
 
 /// The services that a caller may read.
@@ -145,7 +145,7 @@ impl Operations {
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> ApiResult<PrometheusTargetList> {
         let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;

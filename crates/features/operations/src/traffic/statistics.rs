@@ -122,7 +122,7 @@ impl Operations {
             let points: Vec<SeriesPoint> = match prometheus {
                 Some(url) => prometheus::query(url.expose(), &query).await?,
                 None => {
-                    let answers = self.member.ask(&query).await;
+                    let answers = self.kernel.members().ask(&query).await;
                     is_complete &= answers.silent.is_empty();
                     answers.partial().flatten().collect()
                 }

@@ -110,7 +110,7 @@ impl Operations {
     /// Calls a method of a registered provider.
     pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> ApiResult<CallOutcome> {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.catalog.view(caller).await?, caller, wanted)?;
+        let service = find_service(&self.kernel.view(caller).await?, caller, wanted)?;
         let arguments = json::to_value(&arguments_text(request.arguments.as_ref()), "java.lang.Object");
         let arguments = arguments
             .map_err(|error| ApiError::invalid("arguments", message!(ArgumentsSyntax, "{error}", error = error)))?;
@@ -136,7 +136,7 @@ impl Operations {
             method: request.method.clone(),
         };
         let note = AuditNote::new(event, request.reason.as_deref());
-        self.commit(caller, note, AuditedChange::default()).await??;
+        self.kernel.commit(caller, note, AuditedChange::default()).await??;
 
         // The URL of a provider must not configure filters in this process.
         let url = service

@@ -2,9 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orana_access::{Caller, Role};
 use orana_api::MessageCode;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
+use orana_catalog::{FeatureRecord, Records};
 use orana_core::Timestamp;
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_state::{AccountId, Area, Record};
@@ -86,6 +88,12 @@ struct SteadyProblem {
 impl Record for WebhookProgress {
     const AREA: Area = Area::WebhookProgress;
     const VERSION: u8 = 1;
+}
+
+impl FeatureRecord for WebhookProgress {
+    fn is_visible(_: &Records, caller: &Caller, _: &[&str], _: &[u8]) -> bool {
+        caller.role() == Some(Role::Admin)
+    }
 }
 
 impl Notification {

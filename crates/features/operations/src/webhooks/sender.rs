@@ -11,11 +11,12 @@ use orana_api::ProblemCode;
 use orana_api::client::{ConnectionMode, HttpClient, HttpSettings};
 use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
-use orana_kernel::events::EventLog;
+use orana_kernel::audit::{is_routine, namespaces_of};
+use orana_kernel::{Blocking, SystemCaller, record_change};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::drain::WHOLE_SITE;
-use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State, Zxid};
+use orana_state::{CommandAction, Record, Zxid};
 use orana_tls::{TlsClient, TlsClientFiles};
 use orana_transport::{ApiError, ApiResult, shorten};
 use tokio::time::MissedTickBehavior;
@@ -23,10 +24,9 @@ use tokio::time::MissedTickBehavior;
 use super::format::{MessageBudget, OutgoingMessage, build_request, check_response};
 use super::plan::{Notification, NotificationKind, ProblemHistory, WebhookProgress};
 use super::{DeliveryHistory, WebhookTarget, unknown_webhook};
+use crate::Operations;
 use crate::events::type_of_change;
 use crate::inventory::problems::short_hash;
-use crate::operations::record_change;
-use crate::{Operations, audit};
 
 /// A target gets at most one message in each round. DingTalk blocks a robot that sends more than 20 in a minute.
 const ROUND_INTERVAL: Duration = Duration::from_secs(5);
@@ -59,12 +59,12 @@ fn retry_delay(failures: u32) -> Duration {
 }
 
 /// The namespaces that a change concerns, for a target that is limited to `wanted`. A drain often names none.
-fn concerned_namespaces(entry: &AuditEntry, event_log: &EventLog, wanted: &[String]) -> Vec<String> {
+fn concerned_namespaces(entry: &AuditEntry, system: &SystemCaller, wanted: &[String]) -> Vec<String> {
     match entry.note.event.drain().filter(|drain| drain.namespace.is_none()) {
-        None => audit::namespaces_of(entry).into_iter().map(str::to_owned).collect(),
+        None => namespaces_of(entry).into_iter().map(str::to_owned).collect(),
         Some(drain) if drain.address == WHOLE_SITE => wanted.to_vec(),
         Some(drain) => {
-            let drained = event_log.drained_namespaces(&drain.address, entry.zxid.0).into_iter();
+            let drained = system.drained_namespaces(&drain.address, entry.zxid.0).into_iter();
             drained
                 .filter(|name| wanted.is_empty() || wanted.contains(name))
                 .collect()
@@ -74,16 +74,18 @@ fn concerned_namespaces(entry: &AuditEntry, event_log: &EventLog, wanted: &[Stri
 
 /// The changes after the revision in `progress`, which advances. They name what changed, but have no content and no reason.
 fn take_changes(
-    state: &State,
-    event_log: &EventLog,
+    system: &SystemCaller,
     progress: &mut WebhookProgress,
     namespaces: &[String],
     budget: &mut MessageBudget,
 ) -> Vec<Notification> {
     let mut changes = Vec::new();
-    for entry in state.audit_log_after(Zxid(progress.revision), MAX_SCANNED_ENTRIES) {
+    let (entries, _) = system
+        .records()
+        .audit_log_after(Zxid(progress.revision), MAX_SCANNED_ENTRIES);
+    for entry in entries {
         let previous = std::mem::replace(&mut progress.revision, entry.zxid.0);
-        if type_of_change(&entry).is_none() || audit::is_routine(&entry) {
+        if type_of_change(&entry).is_none() || is_routine(&entry) {
             continue;
         }
         let event = &entry.note.event;
@@ -98,7 +100,7 @@ fn take_changes(
             kind: NotificationKind::Change,
             id: entry.zxid.0.to_string(),
             severity: ProblemSeverity::Info,
-            namespaces: concerned_namespaces(&entry, event_log, namespaces),
+            namespaces: concerned_namespaces(&entry, system, namespaces),
             summary: shorten(&format!("{} {subject}, by {author}", event.action())),
             at: Some(entry.at),
         };
@@ -115,26 +117,22 @@ fn take_changes(
 }
 
 fn plan_message(
-    state: &State,
-    event_log: &EventLog,
+    system: &SystemCaller,
     name: &str,
     history: &ProblemHistory,
     scanned: i64,
 ) -> ApiResult<PlannedMessage> {
-    let target = WebhookTarget::read(state, name)?;
-    let stored = WebhookProgress::load(state, &[name])?.ok_or_else(|| unknown_webhook(name))?;
+    let records = system.records();
+    let target = WebhookTarget::read(&records, name)?;
+    let stored = records
+        .get::<WebhookProgress>(&[name])?
+        .ok_or_else(|| unknown_webhook(name))?;
     let mut progress = stored.value.clone();
     progress.revision = progress.revision.max(scanned);
     let mut budget = MessageBudget::new(target.format);
     let mut notifications = progress.advance(history, &target.namespaces, &mut budget);
     if target.changes {
-        notifications.extend(take_changes(
-            state,
-            event_log,
-            &mut progress,
-            &target.namespaces,
-            &mut budget,
-        ));
+        notifications.extend(take_changes(system, &mut progress, &target.namespaces, &mut budget));
     }
     // A retry keeps its ID, even on a new leader, unless it has more to report.
     let mut identity = vec![
@@ -182,31 +180,30 @@ pub(super) async fn deliver(target: &WebhookTarget, message: &OutgoingMessage) -
     }
 }
 
+fn sends_webhooks(system: &SystemCaller) -> bool {
+    let member = system.member();
+    member.is_leader() && member.has_quorum() && system.records().entries::<WebhookTarget>().next().is_some()
+}
+
 impl Operations {
     /// Runs until it is dropped. Without targets, or at a follower, it only waits.
-    pub(crate) async fn send_webhooks(self: &Arc<Self>) {
+    pub(crate) async fn send_webhooks(self: Arc<Self>, system: SystemCaller) {
         loop {
             tokio::time::sleep(ROUND_INTERVAL).await;
-            if self.sends_webhooks() {
-                Box::pin(self.send_while_leading()).await;
+            if sends_webhooks(&system) {
+                Box::pin(self.send_while_leading(&system)).await;
             }
         }
     }
 
-    fn sends_webhooks(&self) -> bool {
-        let has_targets = |state: &State| state.records(Area::Webhooks, &[]).next().is_some();
-        self.member.is_leader() && self.member.has_quorum() && self.member.read(has_targets)
-    }
-
-    async fn send_while_leading(self: &Arc<Self>) {
-        let viewer = self.access.unrestricted_viewer();
+    async fn send_while_leading(self: &Arc<Self>, system: &SystemCaller) {
         let mut history = Arc::new(ProblemHistory::default());
         // `None` while a request is in flight.
         let mut schedules: BTreeMap<String, Option<Schedule>> = BTreeMap::new();
         let mut in_flight = FuturesUnordered::new();
         let mut rounds = tokio::time::interval(ROUND_INTERVAL);
         rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        while self.sends_webhooks() {
+        while sends_webhooks(system) {
             tokio::select! {
                 biased;
                 Some((name, schedule)) = in_flight.next() => {
@@ -215,17 +212,17 @@ impl Operations {
                 }
                 _ = rounds.tick() => {}
             }
-            match self.problem_report(&viewer, None).await {
+            match self.problem_report(system.viewer(), None).await {
                 Ok(report) => Arc::make_mut(&mut history).add_round(&report.separate, &report.muted, &report.accounts),
                 Err(error) => tracing::debug!(%error, "cannot collect the problems for webhooks; retrying"),
             }
-            let names = self.member.read(WebhookTarget::names);
+            let names = WebhookTarget::names(&system.records());
             schedules.retain(|name, schedule| names.contains(name) || schedule.is_none());
             for name in names {
                 let schedule = schedules.entry(name.clone()).or_insert(Some(Schedule::default()));
                 let is_due = |schedule: &mut Schedule| schedule.retry_at.is_none_or(|at| at <= Instant::now());
                 if let Some(schedule) = schedule.take_if(is_due) {
-                    in_flight.push(self.serve_target(name, history.clone(), schedule));
+                    in_flight.push(self.serve_target(system, name, history.clone(), schedule));
                 }
             }
         }
@@ -233,11 +230,12 @@ impl Operations {
 
     async fn serve_target(
         self: &Arc<Self>,
+        system: &SystemCaller,
         name: String,
         history: Arc<ProblemHistory>,
         schedule: Schedule,
     ) -> (String, Schedule) {
-        let schedule = match self.notify_target(&name, history, schedule.scanned).await {
+        let schedule = match self.notify_target(system, &name, history, schedule.scanned).await {
             Ok(scanned) => Schedule {
                 scanned,
                 ..Schedule::default()
@@ -258,17 +256,15 @@ impl Operations {
     }
 
     /// Sends what is new for a target. Returns the revision up to which it needs nothing more from the audit log.
-    async fn notify_target(self: &Arc<Self>, name: &str, history: Arc<ProblemHistory>, scanned: i64) -> ApiResult<i64> {
-        let owned_name = name.to_owned();
-        let plan = move |operations: &Operations| {
-            plan_message(
-                &operations.member.clone_state(),
-                &operations.event_log,
-                &owned_name,
-                &history,
-                scanned,
-            )
-        };
+    async fn notify_target(
+        self: &Arc<Self>,
+        system: &SystemCaller,
+        name: &str,
+        history: Arc<ProblemHistory>,
+        scanned: i64,
+    ) -> ApiResult<i64> {
+        let (planner, owned_name) = (system.clone(), name.to_owned());
+        let plan = move |_: &Operations| plan_message(&planner, &owned_name, &history, scanned);
         let planned = self.blocking(plan).await?;
         if planned.message.notifications.is_empty() {
             return Ok(planned.progress.revision);
@@ -280,23 +276,20 @@ impl Operations {
         } else {
             previous
         };
-        let deliveries = self.member.read(|state| DeliveryHistory::read(state, name))?.value;
+        let deliveries = DeliveryHistory::read(&system.records(), name)?.value;
         // The condition keeps both records from coming back after the target was deleted.
         let writes = vec![
             progress.put(&[name]).expecting(changed),
             deliveries.with(delivery.clone()).put(&[name]),
         ];
-        self.write_webhook_state(writes).await?;
+        system
+            .propose(CommandAction::Audited(record_change(writes).into()))
+            .await?
+            .result?;
         match delivery.error {
             None => Ok(progress.revision),
             Some(error) => Err(ApiError::new(ProblemCode::BadGateway, error)),
         }
-    }
-
-    pub(super) async fn write_webhook_state(&self, writes: Vec<RecordWrite>) -> ApiResult<()> {
-        let action = CommandAction::Audited(Box::new(record_change(writes)));
-        self.member.propose(Command::of_server(action)).await?.result?;
-        Ok(())
     }
 }
 

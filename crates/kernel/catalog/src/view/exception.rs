@@ -1,6 +1,6 @@
 //! The complete list of places where a request handler reads more than its caller may see.
 //!
-//! Each variant is used in exactly one place, which `cargo xtask layers` checks. Before you add one, see whether the kernel
+//! Each variant is used in exactly one file, which `cargo xtask layers` checks. Before you add one, see whether the kernel
 //! can answer the question instead, with a verdict that reveals nothing.
 
 use orana_state::State;

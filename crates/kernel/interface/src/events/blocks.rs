@@ -7,7 +7,7 @@ use std::ops::Range;
 use orana_core::Timestamp;
 use orana_state::InstanceEvent;
 
-use super::store::StoredEvent;
+use super::record::{LogRecord, decode_records};
 
 /// A block ends with the first entry that reaches this size.
 const BLOCK_BYTES: usize = 16 << 10;
@@ -19,24 +19,25 @@ pub(super) struct EventBlock {
     /// The time of its first entry.
     pub(super) starts_at: Timestamp,
     events: Vec<InstanceEvent>,
-    /// The [`subject_hash`] of each service name and host, sorted.
+    /// The [`subject_hash`] of each subject, sorted.
     subjects: Box<[u32]>,
 }
 
-pub(super) fn subject_hash(subject: &str) -> u32 {
+/// What a search can look for in a block.
+#[derive(Hash)]
+pub(super) enum Subject<'s> {
+    /// The name of a service, or a host.
+    Name(&'s str),
+    /// The delivery of the change with this revision.
+    Delivery(i64),
+    /// Any event of the member itself.
+    Member,
+}
+
+pub(super) fn subject_hash(subject: Subject<'_>) -> u32 {
     let mut hasher = DefaultHasher::new();
     subject.hash(&mut hasher);
     hasher.finish() as u32
-}
-
-/// The entries at the start of `bytes`, up to the first torn one, each with the position of its end.
-pub(super) fn decode_entries(bytes: &[u8]) -> impl Iterator<Item = (StoredEvent<&str>, usize)> {
-    let mut rest = bytes;
-    std::iter::from_fn(move || {
-        let (entry, after) = postcard::take_from_bytes(rest).ok()?;
-        rest = after;
-        Some((entry, bytes.len() - rest.len()))
-    })
 }
 
 impl EventBlock {
@@ -56,12 +57,21 @@ impl EventBlock {
         let mut events = Vec::new();
         let mut subjects = Vec::new();
         let mut length = 0;
-        for (entry, end) in decode_entries(bytes) {
-            starts_at.get_or_insert(entry.at);
-            if !events.contains(&entry.event) {
-                events.push(entry.event);
+        for (record, end) in decode_records(bytes) {
+            starts_at.get_or_insert(record.at());
+            match record {
+                LogRecord::Instance(entry) => {
+                    if !events.contains(&entry.event) {
+                        events.push(entry.event);
+                    }
+                    let names = [entry.service_name(), &entry.address().host]
+                        .map(Subject::Name)
+                        .map(subject_hash);
+                    subjects.extend(names);
+                }
+                LogRecord::Member { .. } => subjects.push(subject_hash(Subject::Member)),
+                LogRecord::Delivery(record) => subjects.push(subject_hash(Subject::Delivery(record.revision))),
             }
-            subjects.extend([subject_hash(entry.service_name()), subject_hash(&entry.address().host)]);
             length = end;
             if length >= BLOCK_BYTES {
                 break;

@@ -3,7 +3,7 @@
 //! In each namespace, an account keeps its newest entries without a gap. Otherwise a crash could outlive the clean shutdown
 //! after it.
 
-use super::blocks::decode_entries;
+use super::record::decode_records;
 use crate::fair_share::{Charge, truncate_fairly};
 
 /// Joins files, the oldest one first, into one of at most `max_bytes`.
@@ -11,7 +11,7 @@ pub(super) fn compact(files: &[Vec<u8>], max_bytes: usize) -> Vec<u8> {
     let mut entries = Vec::new();
     for file in files {
         let mut start = 0;
-        for (entry, end) in decode_entries(file) {
+        for (entry, end) in decode_records(file) {
             entries.push((entry, &file[start..end]));
             start = end;
         }

@@ -8,25 +8,26 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::AccessScopes;
+use orana_api::timeline::MemberEventKind;
 use orana_catalog::ServiceId;
 use orana_core::registry::tree;
 use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
-use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::audit::describe_client;
 use orana_state::{
     AccountId, Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, ServiceDirectory, ServiceVariant,
 };
 use serde::{Deserialize, Serialize};
 
-use super::blocks::{EventBlock, decode_entries, subject_hash};
+use super::blocks::{EventBlock, Subject, subject_hash};
+use super::record::{DeliveryRecord, LogRecord, decode_records};
 use super::retention::compact;
 use crate::fair_share::{Charge, QueueShares, truncate_fairly};
 use crate::search_words::SearchWords;
@@ -58,8 +59,9 @@ pub struct StoredEvent<T> {
     pub namespace: T,
     /// The path of that directory.
     pub directory: T,
-    /// As in [`ServiceVariant`].
+    /// The Dubbo version, as in [`ServiceVariant`].
     pub version: T,
+    /// The Dubbo group, likewise.
     pub group: T,
     /// The host of the instance.
     pub host: T,
@@ -84,7 +86,9 @@ pub struct EventQuery {
     pub namespace: Option<String>,
     /// Empty for all.
     pub events: Vec<InstanceEvent>,
+    /// The earliest time.
     pub from: Option<Timestamp>,
+    /// The latest time.
     pub to: Option<Timestamp>,
     /// The maximum number of entries.
     pub limit: usize,
@@ -122,12 +126,6 @@ struct EventWriter {
     warnings: LogThrottle,
 }
 
-impl MemberQuery for EventQuery {
-    const NAME: &'static str = "events";
-    const ENCODING: QueryEncoding = QueryEncoding::Json;
-    type Answer = Vec<StoredEvent<String>>;
-}
-
 impl InstanceObserver for EventLog {
     fn instance_changed(&self, change: &InstanceChange<'_>) {
         if change.is_superseded {
@@ -152,26 +150,13 @@ impl InstanceObserver for EventLog {
             origin: change.origin,
             account: change.account,
         };
-        let mut pending = self.pending.lock();
-        if pending.encoded.is_empty() {
-            pending.since = change.at;
-        }
-        if pending
-            .shares
-            .has_room(change.account, 2 * MAX_PENDING_BYTES.min(self.max_bytes))
-        {
-            let start = pending.encoded.len();
-            // Writing to memory cannot fail.
-            let _ = postcard::to_io(&entry, &mut pending.encoded);
-            let size = pending.encoded.len() - start;
-            pending.shares.add(change.account, size);
-        }
+        self.append(&LogRecord::Instance(entry));
     }
 }
 
 impl EventLog {
     /// A log in `directory` that stays below `max_bytes`.
-    pub fn new(directory: PathBuf, max_bytes: usize) -> EventLog {
+    pub(crate) fn new(directory: PathBuf, max_bytes: usize) -> EventLog {
         EventLog {
             directory,
             max_bytes,
@@ -181,15 +166,37 @@ impl EventLog {
         }
     }
 
+    /// Queues a record for the next write.
+    pub(super) fn append(&self, record: &LogRecord<&str>) {
+        let account = record.charge().account;
+        let mut pending = self.pending.lock();
+        if pending.encoded.is_empty() {
+            pending.since = record.at();
+        }
+        // The next start tells a crash from a shutdown by the member's own events, so those are never dropped.
+        let is_own = matches!(record, LogRecord::Member { .. });
+        if is_own
+            || pending
+                .shares
+                .has_room(account, 2 * MAX_PENDING_BYTES.min(self.max_bytes))
+        {
+            let start = pending.encoded.len();
+            // Writing to memory cannot fail.
+            let _ = postcard::to_io(record, &mut pending.encoded);
+            let size = pending.encoded.len() - start;
+            pending.shares.add(account, size);
+        }
+    }
+
     /// Whether enough entries have waited long enough for a write.
-    pub fn is_due(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
         let pending = self.pending.lock();
         let is_old = now.abs_diff(pending.since) > FLUSH_INTERVAL;
         pending.encoded.len() > FLUSH_BYTES || (!pending.encoded.is_empty() && is_old)
     }
 
     /// Writes the pending entries. Blocks.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         let mut writer = self.writer.lock();
         let bytes = std::mem::take(&mut *self.pending.lock()).encoded;
         if !bytes.is_empty()
@@ -199,7 +206,7 @@ impl EventLog {
             tracing::warn!(
                 %error,
                 directory = %self.directory.display(),
-                "cannot write the instance event log; its latest entries are lost"
+                "cannot write the event log; its latest entries are lost"
             );
         }
     }
@@ -252,8 +259,7 @@ impl EventLog {
     }
 
     /// The newest matching entries of this member. Blocks.
-    pub fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
-        self.flush();
+    pub(crate) fn search(&self, query: &EventQuery) -> Vec<StoredEvent<String>> {
         let subjects: Vec<_> = query
             .subjects
             .iter()
@@ -282,13 +288,10 @@ impl EventLog {
         };
         let mut hashes = Vec::new();
         for (address, names) in &subjects {
-            hashes.push(subject_hash(&address.host));
-            hashes.extend(names.iter().map(|name| subject_hash(name)));
+            hashes.push(subject_hash(Subject::Name(&address.host)));
+            hashes.extend(names.iter().map(|name| subject_hash(Subject::Name(name))));
         }
 
-        let files = numbered_files(&self.directory);
-        let exists = |number: &u64| files.iter().any(|(other, _)| other == number);
-        self.blocks.lock().retain(|number, _| exists(number));
         let mut found = Vec::new();
         let mut counts: BTreeMap<_, usize> = BTreeMap::new();
         let mut has_room = |entry: &&StoredEvent<&str>| {
@@ -300,7 +303,85 @@ impl EventLog {
                 *count <= limit
             })
         };
-        for (number, path) in files.iter().take(query.max_files.unwrap_or(usize::MAX)) {
+        let is_candidate = |block: &EventBlock| block.may_have(&query.events, &hashes);
+        self.scan(query.max_files, query.from, is_candidate, |records| {
+            let entries = records.into_iter().filter_map(|record| match record {
+                LogRecord::Instance(entry) => Some(entry),
+                _ => None,
+            });
+            let matching: Vec<_> = entries.filter(matches).collect();
+            let newest = matching.iter().filter(&mut has_room).take(query.limit);
+            found.extend(newest.map(StoredEvent::to_owned));
+            if query.limit_of_a_share.is_none() && found.len() >= query.limit {
+                found.truncate(query.limit);
+                return ControlFlow::Break(());
+            }
+            if found.len() / 2 > query.limit {
+                truncate_fairly(&mut found, query.limit, StoredEvent::charge);
+            }
+            ControlFlow::Continue(())
+        });
+        truncate_fairly(&mut found, query.limit, StoredEvent::charge);
+        found
+    }
+
+    /// Up to `limit` events of this member itself, the newest one first. Blocks.
+    pub(super) fn member_events(&self, limit: usize) -> Vec<(Timestamp, MemberEventKind)> {
+        let hashes = [subject_hash(Subject::Member)];
+        let mut found = Vec::new();
+        self.scan(
+            None,
+            None,
+            |block| block.may_have(&[], &hashes),
+            |records| {
+                found.extend(records.into_iter().filter_map(|record| match record {
+                    LogRecord::Member { at, kind } => Some((at, kind)),
+                    _ => None,
+                }));
+                if found.len() < limit {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                }
+            },
+        );
+        found.truncate(limit);
+        found
+    }
+
+    /// The deliveries of the changes with these revisions, none of which is older than `from`. Blocks.
+    pub(super) fn deliveries(&self, revisions: &BTreeSet<i64>, from: Timestamp) -> Vec<DeliveryRecord> {
+        let hashes = Vec::from_iter(
+            revisions
+                .iter()
+                .map(|revision| subject_hash(Subject::Delivery(*revision))),
+        );
+        let is_candidate = |block: &EventBlock| !hashes.is_empty() && block.may_have(&[], &hashes);
+        let mut found = Vec::new();
+        self.scan(None, Some(from), is_candidate, |records| {
+            found.extend(records.into_iter().filter_map(|record| match record {
+                LogRecord::Delivery(record) if revisions.contains(&record.revision) => Some(record),
+                _ => None,
+            }));
+            ControlFlow::Continue(())
+        });
+        found
+    }
+
+    /// Passes the records of each candidate block to `visit`, all in the order from newest to oldest. It stops after
+    /// `max_files` files, or after the file that reaches back to `from`.
+    fn scan(
+        &self,
+        max_files: Option<usize>,
+        from: Option<Timestamp>,
+        is_candidate: impl Fn(&EventBlock) -> bool,
+        mut visit: impl FnMut(Vec<LogRecord<&str>>) -> ControlFlow<()>,
+    ) {
+        self.flush();
+        let files = numbered_files(&self.directory);
+        let exists = |number: &u64| files.iter().any(|(other, _)| other == number);
+        self.blocks.lock().retain(|number, _| exists(number));
+        for (number, path) in files.iter().take(max_files.unwrap_or(files.len())) {
             // The reserve must not be replaced until its blocks are known.
             let writer = (*number == RESERVE).then(|| self.writer.lock());
             // The writer may have deleted the file in the meantime.
@@ -309,34 +390,22 @@ impl EventLog {
             };
             let blocks = self.blocks_of(*number, &file);
             drop(writer);
-            for block in blocks
-                .iter()
-                .rev()
-                .filter(|block| block.may_have(&query.events, &hashes))
-            {
+            for block in blocks.iter().rev().filter(|block| is_candidate(block)) {
                 let bytes = read_range(&file, &block.bytes);
-                let entries = decode_entries(&bytes).map(|(entry, _)| entry);
-                let matching: Vec<_> = entries.filter(matches).collect();
-                let newest = matching.iter().rev().filter(&mut has_room).take(query.limit);
-                found.extend(newest.map(StoredEvent::to_owned));
-                if query.limit_of_a_share.is_none() && found.len() >= query.limit {
-                    found.truncate(query.limit);
-                    return found;
-                }
-                if found.len() / 2 > query.limit {
-                    truncate_fairly(&mut found, query.limit, StoredEvent::charge);
+                let mut records = Vec::from_iter(decode_records(&bytes).map(|(record, _)| record));
+                records.reverse();
+                if visit(records).is_break() {
+                    return;
                 }
             }
-            if blocks.first().is_some_and(|first| Some(first.starts_at) < query.from) {
-                break;
+            if blocks.first().is_some_and(|first| Some(first.starts_at) < from) {
+                return;
             }
         }
-        truncate_fairly(&mut found, query.limit, StoredEvent::charge);
-        found
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances.
-    pub fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
+    pub(crate) fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
         let mut drained = self.search(&EventQuery {
             subjects: vec![address.to_owned()],
             events: vec![InstanceEvent::Drained],
@@ -578,7 +647,7 @@ mod tests {
                     account: Some(AccountId::new(user)),
                     origin: ChangeOrigin::Log,
                 };
-                postcard::to_io(&entry, &mut event_log.pending.lock().encoded).unwrap();
+                postcard::to_io(&LogRecord::Instance(entry), &mut event_log.pending.lock().encoded).unwrap();
                 event_log.flush();
             };
             let query = EventQuery {
@@ -603,6 +672,31 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_flood_of_deliveries_displaces_neither_those_of_another_account_nor_the_events_of_the_member() {
+        let directory = tempfile::tempdir().unwrap();
+        let event_log = EventLog::new(directory.path().join("events"), 32_000);
+        let at = Timestamp::UNIX_EPOCH;
+        let kind = MemberEventKind::Elected;
+        event_log.append(&LogRecord::Member { at, kind });
+        for revision in 1..=5_000 {
+            event_log.append(&LogRecord::Delivery(DeliveryRecord {
+                revision,
+                at,
+                namespace: "public".to_owned(),
+                path: "/services/shop".to_owned(),
+                service_id: None,
+                config: None,
+                delivery: Default::default(),
+                account: Some(AccountId::new(if revision == 1 { "ann" } else { "eve" })),
+            }));
+            event_log.flush();
+        }
+        let found = event_log.deliveries(&BTreeSet::from([1, 2, 5_000]), at);
+        assert_eq!(Vec::from_iter(found.iter().map(|record| record.revision)), [5_000, 1]);
+        assert_eq!(event_log.member_events(9), [(at, kind)]);
     }
 
     #[test]

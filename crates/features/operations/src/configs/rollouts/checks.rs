@@ -199,7 +199,7 @@ impl Operations {
                 .into_iter()
                 .flat_map(|found| &found.probes);
             let owner = ProbeOwner::new(instance.account.as_deref().map(AccountId::new), namespace);
-            join_all(targets.map(|target| self.catalog.probe(owner.clone(), target)))
+            join_all(targets.map(|target| self.kernel.probe(owner.clone(), target)))
         });
         let (outcomes, of_canaries, of_baseline) = tokio::join!(
             join_all(probes),

@@ -1,5 +1,4 @@
 //! The leader's loop that drives all rollouts. Each has at most one round in flight, so slow instances delay only their own.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -52,13 +51,13 @@ impl Operations {
                     if quorum_seen_at.elapsed() > MAX_CHECK_GAP {
                         quorum_since = Instant::now();
                     }
-                    if self.member.has_quorum() {
+                    if self.kernel.members().has_quorum() {
                         quorum_seen_at = Instant::now();
                     }
                     let mut due = self.unsettled_rollouts(&mut settled);
                     due.retain(|(id, _)| !running.contains(id));
                     // With more rollouts than rounds, each gets its turn.
-                    let offset = self.revision().unsigned_abs() as usize % due.len().max(1);
+                    let offset = self.kernel.revision().unsigned_abs() as usize % due.len().max(1);
                     due.rotate_left(offset);
                     for (id, changed) in due.into_iter().take(MAX_ROUNDS - running.len()) {
                         running.insert(id.clone());
@@ -79,7 +78,7 @@ impl Operations {
 
     /// Empty unless this member leads. Also deletes the rollouts that ended long ago.
     fn unsettled_rollouts(&self, settled: &mut BTreeSet<Zxid>) -> Vec<(ConfigId, Zxid)> {
-        if !self.member.is_leader() || !self.member.has_quorum() {
+        if !self.member.is_leader() || !self.kernel.members().has_quorum() {
             return Vec::new();
         }
         let now = self.member.expiry_time();

@@ -80,7 +80,6 @@ impl Participant {
             .collect()
     }
 
-    #[expect(clippy::disallowed_methods, reason = "the view has returned the instance")]
     fn has_registered(&self, view: &View, directory: &ServiceDirectory, instance: &Instance) -> bool {
         let Some(account) = &self.account else { return true };
         let state = view.state();
@@ -160,7 +159,6 @@ impl StageableListeners {
     /// The path of the application that the config is named after; `None` for a shared config. A participant must have
     /// registered or reported that name, be allowed to register it in the config's namespace, and pass [`may_own`].
     /// Of `pay` and `pay-api`, the longer name owns `pay-api.yaml`.
-    #[expect(clippy::disallowed_methods, reason = "the result is never shown")]
     pub(super) fn find_owner(&self, view: &View, id: &ConfigId) -> Option<String> {
         let participants = self.participants();
         let mut claims = BTreeSet::new();

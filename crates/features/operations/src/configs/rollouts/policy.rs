@@ -66,7 +66,6 @@ impl Operations {
     }
 
     /// Lists the namespaces in which the console and the CLI use a rollout by default.
-    #[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
     pub async fn list_rollout_policies(
         self: &Arc<Self>,
         caller: &Caller,
@@ -104,12 +103,12 @@ impl Operations {
             deleted: false,
         };
         let write = PolicyRecord(request.policy).put(&[&namespace]);
-        self.write_records(caller, AuditNote::new(event, None), vec![write])
+        self.kernel
+            .commit_records(caller, AuditNote::new(event, None), vec![write])
             .await
     }
 
     /// Makes a direct publish the default again.
-    #[expect(clippy::disallowed_methods, reason = "`check_path` comes first")]
     pub async fn delete_rollout_policy(
         self: &Arc<Self>,
         caller: &Caller,
@@ -132,7 +131,8 @@ impl Operations {
             deleted: true,
         };
         let write = PolicyRecord::delete(&[&namespace]);
-        self.write_records(caller, AuditNote::new(event, None), vec![write])
+        self.kernel
+            .commit_records(caller, AuditNote::new(event, None), vec![write])
             .await
     }
 }

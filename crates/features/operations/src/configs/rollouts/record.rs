@@ -72,7 +72,6 @@ pub(crate) fn rollout_state(state: &State, id: &ConfigId) -> Result<Option<Rollo
 }
 
 /// The rollouts in the view that need an operator: those that are paused or were just rolled back.
-#[expect(clippy::disallowed_methods, reason = "`shows_config` filters by caller")]
 pub(crate) fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
     let state = view.state();
     let with_release = ConfigId::with_canary_release(state, namespace);

@@ -52,7 +52,6 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "counts only the caller's rollouts")]
 fn check_can_start(view: &View, caller: &Caller, config: &Config) -> ApiResult<()> {
     check_no_rollout(config)?;
     if open_release(config).is_some() {
@@ -156,7 +155,6 @@ fn limitations(view: &View, record: &RolloutRecord, listeners: &StageableListene
 }
 
 /// A rollout before its first stage.
-#[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
 fn new_record(
     view: &View,
     caller: &Caller,
@@ -211,7 +209,6 @@ impl Operations {
             .await
     }
 
-    #[expect(clippy::disallowed_methods, reason = "`open_config` has checked the config")]
     async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.check_policy(caller, &request.policy)?;
@@ -273,7 +270,7 @@ impl Operations {
     }
 
     async fn may_lack_listeners(&self) -> bool {
-        let report = self.catalog.subscribers(&[], self.revision()).await;
+        let report = self.catalog.subscribers(&[], self.kernel.revision()).await;
         let is_waiting = report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero());
         is_waiting || !report.unresponsive_members.is_empty()
     }
@@ -304,7 +301,6 @@ impl Operations {
     }
 
     /// Checks the instances first, because only the failure of a canary that was healthy says anything about the change.
-    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     async fn write_first_stage(
         &self,
         view: &View,

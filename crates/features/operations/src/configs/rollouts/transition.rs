@@ -140,7 +140,6 @@ pub(super) fn describe_step(rollout: &Rollout) -> String {
 
 impl Operations {
     /// Returns the rollout after the transition.
-    #[expect(clippy::disallowed_methods, reason = "the plan checks each write")]
     pub(super) async fn apply_transition(
         &self,
         view: &View,

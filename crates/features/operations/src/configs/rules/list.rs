@@ -7,6 +7,7 @@ use orana_access::Caller;
 use orana_api::configs::{ConfigSummary, ListRules, RuleList, RuleState, RuleSummary, VersionSummary};
 use orana_catalog::{ConfigId, Service, View};
 use orana_core::{NamespaceId, ServiceSelector};
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::search_words::SearchWords;
 use orana_transport::ApiResult;
@@ -101,13 +102,11 @@ pub(crate) fn find_rules(
 }
 
 impl FoundRule {
-    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     pub(crate) fn author(&self, view: &View, caller: &Caller) -> Option<String> {
         summarize_config(view.state(), &self.id, caller).current.user
     }
 
     /// Its row, without the clauses.
-    #[expect(clippy::disallowed_methods, reason = "reads details of configs in the view")]
     pub(crate) fn summarize(&self, view: &View, caller: &Caller) -> RuleSummary {
         let key = self.id.dubbo_key();
         let (subject, kind) = rule_subject_of(&key);
@@ -152,7 +151,7 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
 impl Operations {
     /// Lists the rules.
     pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> ApiResult<RuleList> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let scope = match (&request.service, &request.application) {
             (Some(id), _) => Some(vec![find_service(
                 &view,
@@ -171,7 +170,7 @@ impl Operations {
                 words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
             let rules = find_rules(&book, &view, request.namespace.as_deref(), is_wanted);
-            let pages = operations.pages(&request);
+            let pages = operations.kernel.pages(&request);
             let mut selected = pages.describing(&rules, |rule| rule.summarize(&view, &caller))?;
             for rule in &mut selected.rows {
                 add_clauses(rule, &book, &caller);

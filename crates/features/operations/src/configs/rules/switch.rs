@@ -25,7 +25,7 @@ impl Operations {
         let key = &request.data_id;
         let namespace = parse_namespace("namespace", request.namespace.as_deref().unwrap_or_default())?;
         let id = ConfigId::of_rule(&namespace, key)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         view.check_config(caller, &id, Access::Read)?;
         let config = view.config(&id)?;
         let (_, kind) = rule_subject_of(key);

@@ -9,12 +9,12 @@ use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
 use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, View};
 use orana_kernel::masking::{mask_content, sees_config_secrets};
+use orana_kernel::{Blocking, wait_for_turn};
 use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
 use crate::Operations;
 use crate::configs::versions::{text_of, unified_diff};
-use crate::limits::wait_for_turn;
 
 /// After this time, the rows have no differences.
 const DIFF_TIME: Duration = Duration::from_secs(1);
@@ -94,10 +94,11 @@ impl Operations {
                 return Err(caller.reject_foreign(namespace).into());
             }
         }
-        self.check_namespaces(caller, std::slice::from_ref(&request.with), &[])
+        self.kernel
+            .check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
         let permit = wait_for_turn(&self.limits.transfers, caller).await?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;

@@ -162,7 +162,6 @@ fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Opti
 }
 
 /// Those of `wanted` that do not exist yet. Creating a namespace takes permission on all namespaces.
-#[expect(clippy::disallowed_methods, reason = "`may_use_namespace` filters by caller")]
 fn new_namespaces(
     view: &View,
     caller: &Caller,

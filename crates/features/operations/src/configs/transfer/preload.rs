@@ -82,7 +82,6 @@ impl Operations {
     ///
     /// # Errors
     /// If this member cannot write, or another member has just done the same.
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub async fn preload_configs(&self, preload: &ConfigPreload) -> ApiResult<()> {
         let input = &preload.0;
         let namespace = input

@@ -19,6 +19,7 @@ use orana_api::{TimeSpan, message};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
+use orana_kernel::record_change;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{AccountId, Command, CommandAction, RecordWrite, ServiceDirectory, Zxid};
@@ -26,7 +27,6 @@ use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::{DrainRecord, drain_sequence};
 use crate::Operations;
-use crate::operations::record_change;
 use crate::sites::{FollowerRecord, FollowersQuery, MAX_KEEP, evaluate};
 
 /// How long a follower's long poll waits for a new drain.
@@ -60,7 +60,6 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
 
 impl Operations {
     /// Takes the reports of a site that follows this one, and tells it the drains that it has not confirmed.
-    #[expect(clippy::disallowed_methods, reason = "filters by the follower's scopes")]
     pub async fn report_drains(self: &Arc<Self>, caller: &Caller, request: ReportDrains) -> ApiResult<OpenDrains> {
         let follower = self.identify_follower(caller, &request)?;
         if request.leaves {
@@ -102,9 +101,8 @@ impl Operations {
     }
 
     /// Returns whether a drain has started after `sequence`.
-    #[expect(clippy::disallowed_methods, reason = "reads only a revision")]
     async fn wait_for_drain(&self, sequence: Zxid, deadline: Instant) -> bool {
-        while Instant::now() < deadline && !*self.stopping.borrow() {
+        while Instant::now() < deadline && !self.kernel.is_stopping() {
             if self.member.read(drain_sequence) != sequence {
                 return true;
             }
@@ -114,7 +112,7 @@ impl Operations {
     }
 
     fn identify_follower(&self, caller: &Caller, request: &ReportDrains) -> ApiResult<FollowerRecord> {
-        if self.catalog.site() != Some(request.site.as_str()) {
+        if self.kernel.site() != Some(request.site.as_str()) {
             return Err(ApiError::field("site", "this server belongs to another site"));
         }
         if !is_site_name(&request.follower) || request.follower == request.site {
@@ -139,7 +137,6 @@ impl Operations {
         })
     }
 
-    #[expect(clippy::disallowed_methods, reason = "filters by the follower's account")]
     async fn remember_follower(&self, caller: &Caller, follower: &FollowerRecord) -> ApiResult<()> {
         let mut of_account = self.member.read(FollowerRecord::all);
         of_account.retain(|known| known.account == follower.account);
@@ -161,7 +158,6 @@ impl Operations {
     }
 
     /// Makes drains no longer wait for a site that followed this one.
-    #[expect(clippy::disallowed_methods, reason = "the route requires a role without scopes")]
     pub async fn forget_follower(
         self: &Arc<Self>,
         caller: &Caller,
@@ -181,7 +177,7 @@ impl Operations {
             site: request.name.clone(),
         };
         let note = AuditNote::new(event, request.reason.as_deref());
-        let Zxid(revision) = self.commit(caller, note, record_change(removals)).await??;
+        let Zxid(revision) = self.kernel.commit(caller, note, record_change(removals)).await??;
         Ok(ForgottenFollower {
             name: request.name,
             revision,
@@ -189,14 +185,20 @@ impl Operations {
     }
 
     /// The sites that follow this one.
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(crate) async fn describe_followers(&self, caller: &Caller) -> Vec<SiteFollower> {
         let followers = self.member.read(FollowerRecord::all);
         if followers.is_empty() {
             return Vec::new();
         }
         // A follower that only a silent member has heard from is shown as not responding.
-        let heard = Vec::from_iter(self.member.ask(&FollowersQuery(None)).await.partial().flatten());
+        let heard = Vec::from_iter(
+            self.kernel
+                .members()
+                .ask(&FollowersQuery(None))
+                .await
+                .partial()
+                .flatten(),
+        );
         let now = wall_time();
         let sees_accounts = caller.sees_everything();
         let describe = |follower: FollowerRecord| {
@@ -217,7 +219,6 @@ impl Operations {
     }
 
     /// The progress of a drain at each follower.
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(super) async fn observe_followers(&self, drain: &DrainRecord) -> Vec<FollowerDrain> {
         let mut followers = self.member.read(FollowerRecord::all);
         followers.retain(|follower| follower.may_hold_copies(drain));
@@ -225,18 +226,17 @@ impl Operations {
             return Vec::new();
         }
         // A report that only a silent member has is missing, so the drain keeps waiting for that follower.
-        let answers = self.member.ask(&FollowersQuery(Some(drain.revision.0))).await;
+        let answers = self.kernel.members().ask(&FollowersQuery(Some(drain.revision.0))).await;
         let heard = Vec::from_iter(answers.partial().flatten());
         let now = wall_time();
         followers.iter().map(|one| evaluate(one, drain, &heard, now)).collect()
     }
 
     /// Forgets the followers whose copies must have expired by now.
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) fn forget_abandoned_followers(&self, now: Timestamp) {
         let followers = self.member.read(FollowerRecord::all);
         self.followers.retain(&followers);
-        if self.member.status().leading_for < Some(LEADER_GRACE) || !self.member.has_quorum() {
+        if self.kernel.members().own_status().leading_for < Some(LEADER_GRACE) || !self.kernel.members().has_quorum() {
             return;
         }
         for follower in followers.iter().filter(|follower| follower.is_abandoned(now)) {

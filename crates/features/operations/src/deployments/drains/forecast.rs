@@ -39,7 +39,6 @@ fn mapped_directories(service: &Service) -> impl Iterator<Item = ServiceDirector
 
 impl DrainForecast {
     /// `answering` has the names of the sites whose links answer now. Blocks.
-    #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
     pub(super) fn new(view: &View, targets: Vec<DrainTarget>, answering: &BTreeSet<String>) -> DrainForecast {
         let mut forecast = DrainForecast {
             targets,
@@ -77,7 +76,6 @@ impl DrainForecast {
         interfaces
     }
 
-    #[expect(clippy::disallowed_methods, reason = "keeps only the services of the drain")]
     fn try_drain(&self, view: &View, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
         let mut state = view.state().clone();
         let mut actions = Vec::new();

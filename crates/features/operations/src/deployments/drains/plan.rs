@@ -179,7 +179,6 @@ pub(super) fn plan_drain(
 }
 
 /// Adds the services that the address has just left, and decides whether an existing drain has to start over.
-#[expect(clippy::disallowed_methods, reason = "reads only whether a directory exists")]
 fn plan_wait(record: &mut DrainRecord, view: &View, situation: &DrainContext<'_>) {
     let existing = situation.existing.clone().unwrap_or_default();
     let recent = situation.recent_directories.iter().chain(&existing.former_directories);

@@ -49,7 +49,7 @@ impl Operations {
         caller: &Caller,
         targets: Vec<DrainTarget>,
     ) -> ApiResult<DrainPreview> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let targets = Vec::from_iter(targets.iter().map(DrainTarget::unconfined));
         let is_visible = |service: &Service| may_read_details(service, caller);
         let mut vacant = Vec::new();

@@ -243,10 +243,6 @@ fn sites_taking_over(view: &View, drain: &DrainRecord) -> Vec<String> {
 
 impl Operations {
     /// Asks all members for the subscribers of the drained services, and for the reports of other sites.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "reads only the revisions of the drain's own lists"
-    )]
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
         let directories = Vec::from_iter(drain.awaited_directories().cloned());
         let mut report = self.catalog.subscribers(&directories, drain.revision.0).await;
@@ -259,7 +255,6 @@ impl Operations {
     }
 
     /// The subscribers at this site.
-    #[expect(clippy::disallowed_methods, reason = "names only the drain's own consumers")]
     pub(super) async fn describe_consumers(
         &self,
         drain: &DrainRecord,
@@ -288,7 +283,6 @@ impl Operations {
         })
     }
 
-    #[expect(clippy::disallowed_methods, reason = "site links are visible to all teams")]
     pub(super) async fn describe_progress(
         &self,
         caller: &Caller,
@@ -314,17 +308,17 @@ impl Operations {
         }
         let mut taken_over_by = Vec::new();
         if !self.member.read(LinkRecord::names).is_empty() {
-            taken_over_by = sites_taking_over(&self.catalog.view(caller).await?, drain);
+            taken_over_by = sites_taking_over(&self.kernel.view(caller).await?, drain);
         }
         let mut serves_elsewhere = Vec::new();
         if drain.namespace.is_some() || drain.owner.is_some() {
-            let view = self.catalog.view(caller).await?;
+            let view = self.kernel.view(caller).await?;
             serves_elsewhere = DrainTarget::of_record(drain).serves_elsewhere(&view);
         }
         let state = progress.state;
         // A server without other members has no peer address.
         let missing = progress.members_missing_clients.iter();
-        let members_missing_clients = missing.map(|address| self.member_name(address)).collect();
+        let members_missing_clients = missing.map(|address| self.kernel.members().name_of(address)).collect();
         Ok(DrainStatus {
             drain: drain.describe(),
             state,
@@ -358,7 +352,6 @@ impl Operations {
     }
 
     /// The reason why a drain is over. `now` is the [expiry time](orana_member::MemberHandle::expiry_time).
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) async fn drain_end_reason(
         &self,
         drain: &DrainRecord,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use orana_access::Caller;
+use orana_catalog::Exception;
 use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
@@ -25,7 +26,6 @@ impl Operations {
     ///
     /// Other directories are left out, or else one team could block another's drain by briefly registering the address
     /// in a service with a stalled subscriber. All anonymous clients count as one account.
-    #[expect(clippy::disallowed_methods, reason = "`is_own_instance` filters by caller")]
     pub(super) async fn recent_directories(
         &self,
         caller: &Caller,
@@ -68,8 +68,10 @@ impl Operations {
             ..EventQuery::default()
         };
         // This member has caught up, so its own log has every removal that was made with quorum.
-        let answers = self.member.ask_within(&query, SEARCH_TIMEOUT).await;
-        let mut removals = Vec::from_iter(answers.partial().flatten());
+        let mut removals = self
+            .kernel
+            .unfiltered_events(Exception::DrainHistory, query, SEARCH_TIMEOUT)
+            .await;
         // A subject also matches a service that has the same name as the host.
         removals.retain(|removal| {
             removal.is_local_provider() && (target.is_whole_site() || target.address.covers(&removal.address()))

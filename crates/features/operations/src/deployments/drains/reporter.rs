@@ -1,6 +1,5 @@
 //! Reports to each site that this site follows how far that site's drains have progressed here. It runs on the leader,
 //! alongside the link. Without an open drain, it sends one small request every 20 seconds.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -168,7 +167,7 @@ impl DrainReporter {
 
     fn request(&self, link: &LinkRecord) -> ReportDrains {
         ReportDrains {
-            follower: self.operations.catalog.site().unwrap_or_default().to_owned(),
+            follower: self.operations.kernel.site().unwrap_or_default().to_owned(),
             site: self.site.clone(),
             keep: TimeSpan(link.keep),
             reports: Vec::new(),

@@ -8,6 +8,7 @@ use orana_api::message;
 use orana_catalog::{Instance, Service, View};
 use orana_core::NamespaceId;
 use orana_kernel::lookup::parse_address;
+use orana_kernel::record_change;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
 use orana_state::{Address, RecordWrite, ServiceDirectory, State, Zxid};
@@ -15,7 +16,6 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::DrainRecord;
 use super::record::is_own_instance;
-use crate::operations::record_change;
 
 #[derive(Clone)]
 pub(super) struct DrainTarget {
@@ -69,7 +69,6 @@ impl DrainTarget {
     /// The drain that this caller gets. A drain also hides the instances that register at its address later, so an
     /// account that may change only some services gets one that is confined to those that it has there now. It continues
     /// a confined drain that it may change, so that a deployment and an operator do not end up with two.
-    #[expect(clippy::disallowed_methods, reason = "`is_writable` filters by caller")]
     pub(super) fn confined_for(&self, view: &View, caller: &Caller) -> DrainTarget {
         let mut target = self.unconfined();
         let writes_all_services = match &self.namespace {

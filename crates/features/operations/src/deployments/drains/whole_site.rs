@@ -42,7 +42,7 @@ impl Operations {
 
     /// The name protects an operator whose command reaches another site than intended.
     fn check_own_site(&self, name: &str) -> ApiResult<()> {
-        match self.catalog.site() {
+        match self.kernel.site() {
             Some(own) if own == name => Ok(()),
             Some(own) => Err(ApiError::conflict(message!(
                 DrainOtherSite,

@@ -10,6 +10,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, View};
 use orana_core::Timestamp;
+use orana_kernel::Blocking;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
 use orana_member::simulation::{Bug, has_bug};
@@ -60,7 +61,6 @@ struct Round {
     probes: BTreeMap<ProbeKey, Vec<StoredHold>>,
 }
 
-#[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
 pub(super) fn held_in(view: &View) -> Vec<Held<'_>> {
     let directories = BTreeSet::from_iter(view.state().holds().into_iter().map(|(directory, ..)| directory));
     let mut held = Vec::new();
@@ -119,7 +119,6 @@ pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Optio
     health_probe(instance, overrides, READINESS_GROUP)
 }
 
-#[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 fn plan_round(view: &View, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
@@ -182,9 +181,8 @@ impl Operations {
         }
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     async fn next_gate_round(self: &Arc<Self>) -> Round {
-        let is_in_charge = self.member.is_leader() && self.member.has_quorum();
+        let is_in_charge = self.kernel.members().is_in_charge();
         if !is_in_charge || !self.member.read(|state| state.has_gates()) {
             return Round::default();
         }
@@ -203,7 +201,7 @@ impl Operations {
 
     async fn probe_held(&self, key: ProbeKey, holds: Vec<StoredHold>) -> ProbeKey {
         let (owner, target) = &key;
-        let outcome = self.catalog.probe(owner.clone(), target).await;
+        let outcome = self.kernel.probe(owner.clone(), target).await;
         let verdicts = holds
             .iter()
             .map(|stored| self.apply_verdict(stored, judge_probe(stored.hold.reason, outcome)));

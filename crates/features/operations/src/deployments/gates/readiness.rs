@@ -20,7 +20,6 @@ const MAX_REASONS: usize = 10;
 
 impl Operations {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
-    #[expect(clippy::disallowed_methods, reason = "reads details of services in the view")]
     async fn failing_probes(&self, caller: &Caller, view: &View, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
         let mut probes = BTreeMap::new();
         for (service, instance) in found {
@@ -38,7 +37,7 @@ impl Operations {
         let outcomes = Vec::from_iter(
             probes
                 .iter()
-                .map(|(probe, id)| self.catalog.probe(ProbeOwner::new(account, &id.namespace), probe)),
+                .map(|(probe, id)| self.kernel.probe(ProbeOwner::new(account, &id.namespace), probe)),
         );
         let outcomes = join_all(outcomes).await;
         let failing = probes
@@ -53,7 +52,7 @@ impl Operations {
     /// Tells whether the instances at an address are serving, and how many of their consumers have a list with them.
     pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> ApiResult<Readiness> {
         let address = parse_address("address", &request.address)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let mut found = Vec::from_iter(view.instances_at(&address));
         found.retain(|(service, instance)| {
             let is_wanted = request

@@ -12,16 +12,16 @@ use orana_api::{Written, message};
 use orana_catalog::{DEFAULT_GROUP, ServiceId, application_directory};
 use orana_core::audit::{AuditEvent, AuditedProblem};
 use orana_core::{NamespaceId, Timestamp};
+use orana_kernel::Blocking;
 use orana_kernel::lookup::ServiceRef;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
+use orana_state::{Area, Command, CommandAction, Record, State};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
 use crate::deployments::proven_providers;
-use crate::operations::record_change;
 
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
 const MAX_DURATION: Duration = Duration::from_hours(90 * 24);
@@ -124,7 +124,7 @@ impl Operations {
         let record = MuteRecord::new(caller, reason, MuteEnd::At(wall_time() + duration));
         let writes = parts.iter().map(|part| record.put(&[&part.id])).collect();
         let note = AuditNote::new(AuditEvent::ProblemMuted(audited(&problem)), reason);
-        self.write_records(caller, note, writes).await
+        self.kernel.commit_records(caller, note, writes).await
     }
 
     /// Ends the mute of an open problem.
@@ -135,7 +135,8 @@ impl Operations {
             return Err(ApiError::conflict(cause));
         }
         let note = AuditNote::new(AuditEvent::ProblemUnmuted(audited(&problem)), None);
-        self.write_records(caller, note, vec![MuteRecord::delete(&[&problem.id])])
+        self.kernel
+            .commit_records(caller, note, vec![MuteRecord::delete(&[&problem.id])])
             .await
     }
 
@@ -167,7 +168,8 @@ impl Operations {
         let reason = request.reason.as_deref();
         let record = MuteRecord::new(caller, reason, MuteEnd::ReturnOf(problem.subject.clone()));
         let event = AuditEvent::ServiceRetired(parse_service_id(&problem.subject).audited());
-        self.write_records(caller, AuditNote::new(event, reason), vec![record.put(&[&problem.id])])
+        self.kernel
+            .commit_records(caller, AuditNote::new(event, reason), vec![record.put(&[&problem.id])])
             .await
     }
 
@@ -193,18 +195,7 @@ impl Operations {
         Ok((problem.clone(), parts))
     }
 
-    pub(crate) async fn write_records(
-        &self,
-        caller: &Caller,
-        note: AuditNote,
-        writes: Vec<RecordWrite>,
-    ) -> ApiResult<Written> {
-        let revision = self.commit(caller, note, record_change(writes)).await??.0;
-        Ok(Written { revision })
-    }
-
     /// At the leader: deletes the mutes that have ended.
-    #[expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
     pub(crate) async fn remove_ended_mutes(self: &Arc<Self>, now: Timestamp) -> ApiResult<()> {
         if self
             .member

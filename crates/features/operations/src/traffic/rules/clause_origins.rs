@@ -6,13 +6,13 @@ use orana_api::rules::{RuleAction, RuleClause};
 use orana_api::services::BlockingRule;
 use orana_catalog::{ConfigId, history};
 use orana_core::NamespaceId;
+use orana_kernel::audit::unless_empty;
 use orana_state::State;
 
 use super::clauses::{self, PlacedClause};
 use super::dry_run::MAX_LISTED;
 use super::index::{ROUTING_KINDS, RuleIndex};
 use super::routed_service::RoutedService;
-use crate::audit::unless_empty;
 use crate::configs::text_of;
 
 /// The part of a history that is searched for the author of a clause.

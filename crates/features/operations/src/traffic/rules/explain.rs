@@ -12,6 +12,7 @@ use orana_api::explain::{
 use orana_api::message;
 use orana_catalog::Instance;
 use orana_core::Address;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::{mask_url, sees_service_secrets};
 use orana_member::wall_time;
@@ -121,7 +122,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
 impl Operations {
     /// Returns the provider and rule URLs of a Dubbo interface.
     pub async fn service_urls(self: &Arc<Self>, caller: &Caller, request: GetServiceUrls) -> ApiResult<ServiceUrls> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let book = self.rule_index(&view).await?;
@@ -145,7 +146,7 @@ impl Operations {
 
     /// Shows the providers that a consumer reaches, and why.
     pub async fn explain_call(self: &Arc<Self>, caller: &Caller, request: ExplainCall) -> ApiResult<CallExplanation> {
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         let service = find_service(
             &view,
             caller,

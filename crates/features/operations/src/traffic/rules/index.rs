@@ -7,6 +7,7 @@ use ahash::RandomState;
 use orana_api::configs::RuleState;
 use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, StartPhase, View};
 use orana_core::{NamespaceId, ServiceUrl, Timestamp};
+use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
@@ -271,7 +272,6 @@ impl RuleIndex {
 }
 
 impl Operations {
-    #[expect(clippy::disallowed_methods, reason = "a shared cache, which `find_rules` filters")]
     pub(crate) async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
         let state = view.state().clone();
         let config_changes = view.config_changes;

@@ -10,6 +10,8 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{View, application_directory};
 use orana_core::{Secret, Timestamp};
+use orana_kernel::Blocking;
+use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::EventQuery;
 use orana_kernel::lookup::{ServiceRef, find_service, services_in};
 use orana_kernel::search_words::SearchWords;
@@ -21,7 +23,6 @@ use super::chart_scope::ChartScope;
 use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
 use crate::Operations;
-use crate::audit::AuditQuery;
 
 const MAX_POINTS: u32 = 300;
 const DEFAULT_SPAN_MINUTES: u32 = 60;
@@ -98,7 +99,7 @@ impl Operations {
     pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> ApiResult<Series> {
         let now = wall_time();
         let mut query = to_query(&request, GroupBy::Nothing, now)?;
-        let view = self.catalog.view(caller).await?;
+        let view = self.kernel.view(caller).await?;
         authorize(&mut query, &view, caller)?;
         let prometheus = self.prometheus_for(request.source);
         let (_, points) = self
@@ -112,7 +113,7 @@ impl Operations {
         if !points.is_empty() {
             marks.extend(self.release_marks(caller, &query).await);
         }
-        marks.extend(self.change_marks(view, caller, &query).await?);
+        marks.extend(self.change_marks(view, &query).await?);
         let marks: BTreeMap<u32, SeriesMark> = marks
             .into_iter()
             .map(|mark| (minute_of(mark.at) / query.step, mark))
@@ -136,7 +137,7 @@ impl Operations {
 
     /// Lists calls by service, method, application or host, the most calls first.
     pub async fn list_top(self: &Arc<Self>, caller: &Caller, request: ListTop) -> ApiResult<TopList> {
-        let pages = self.pages(&request);
+        let pages = self.kernel.pages(&request);
         let ListTop {
             namespace,
             by,
@@ -165,7 +166,7 @@ impl Operations {
         };
         let mut query = to_query(&period, by.unwrap_or_default().into(), wall_time())?;
         query.step = query.to - query.from;
-        authorize(&mut query, &self.catalog.view(caller).await?, caller)?;
+        authorize(&mut query, &self.kernel.view(caller).await?, caller)?;
 
         let words = SearchWords::new(q.as_deref());
         let mut rows = Vec::new();
@@ -208,7 +209,7 @@ impl Operations {
             max_files: Some(4),
             ..EventQuery::default()
         };
-        let entries = self.search_events(caller, starts).await.into_iter();
+        let entries = self.kernel.search_events(caller, starts).await.into_iter();
         let of_providers = entries.filter(|entry| entry.is_local_provider());
         of_providers
             .map(|entry| SeriesMark {
@@ -221,13 +222,7 @@ impl Operations {
     }
 
     /// The drains and the changes of configurations that concern the chart's subject.
-    #[expect(clippy::disallowed_methods, reason = "`AuditQuery::search` filters by caller")]
-    async fn change_marks(
-        self: &Arc<Self>,
-        view: View,
-        caller: &Caller,
-        query: &SeriesQuery,
-    ) -> ApiResult<Vec<SeriesMark>> {
+    async fn change_marks(self: &Arc<Self>, view: View, query: &SeriesQuery) -> ApiResult<Vec<SeriesMark>> {
         let period = AuditQuery {
             namespace: query.namespace.clone(),
             from: Some(start_of_minute(query.from)),
@@ -236,11 +231,8 @@ impl Operations {
             ..AuditQuery::default()
         };
         let scope = ChartScope::new(query, services_in(&view, query.namespace.as_deref()));
-        let caller = caller.clone();
         self.blocking(move |_| {
-            let entries = period
-                .search(view.state(), &caller, |entry| scope.includes(entry))
-                .into_iter();
+            let entries = period.search(view.records(), |entry| scope.includes(entry)).into_iter();
             Ok(entries
                 .map(|entry| SeriesMark {
                     at: entry.at,

@@ -156,7 +156,7 @@ impl Operations {
         if points.is_empty() {
             return Vec::new();
         }
-        let Ok(view) = self.catalog.view(caller).await else {
+        let Ok(view) = self.kernel.view(caller).await else {
             return Vec::new();
         };
         let mut failing = Vec::new();

@@ -59,7 +59,6 @@ impl ReportNamespaces {
     }
 
     /// `None` while the member stops.
-    #[expect(clippy::disallowed_methods, reason = "routes reports, which get no response")]
     async fn index(&self, catalog: &Arc<Catalog>) -> Option<Arc<ServiceIndex>> {
         let known = self.0.lock().clone();
         if let Some(index) = known

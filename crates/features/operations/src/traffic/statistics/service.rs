@@ -1,5 +1,4 @@
 //! Dubbo's `MonitorService`, under both package names, and its registration.
-#![expect(clippy::disallowed_methods, reason = "a task of the server, without a caller")]
 
 use std::io;
 use std::sync::Arc;
@@ -118,7 +117,7 @@ pub fn serve_monitor(
         };
         tokio::select! {
             () = registered => {}
-            () = operations.stopped() => {}
+            () = operations.kernel.stopped() => {}
         }
         if let Some(lease) = lease {
             // Otherwise the lease expires.

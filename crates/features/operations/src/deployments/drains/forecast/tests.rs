@@ -3,11 +3,11 @@
 use orana_catalog::UnrestrictedView;
 use orana_core::ServiceUrl;
 use orana_kernel::fixture::{FixtureNode, view_of, view_of_nodes};
+use orana_kernel::record_change;
 use orana_state::site::{CopyWrite, SITE_KEY, SiteCopy, SitePolicy};
 use orana_state::{AclEntry, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp};
 
 use super::*;
-use crate::operations::record_change;
 
 const LOCAL: &str = "dubbo://east:1/a.B?version=1";
 const REMOTE: &str = "dubbo://west:1/a.B?version=1";

@@ -1,0 +1,120 @@
+//! Lists the audit log.
+
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::changes::{self as api, AuditLog, ChangeList, ListAudit, ListChanges};
+use orana_kernel::audit::AuditQuery;
+use orana_kernel::{Blocking, wait_for_turn};
+use orana_member::wall_time;
+use orana_state::Zxid;
+use orana_state::audit::AuditEntry;
+use orana_transport::ApiResult;
+
+use crate::configs::{AuditSearch, describe_change, describe_change_row};
+use crate::operations::Operations;
+
+/// A part of the audit log for a reader that follows it.
+pub struct AuditStreamPage {
+    /// The entries that the reader may see, the oldest one first.
+    pub entries: Vec<api::AuditEntry>,
+    /// The revision after which the next page starts.
+    pub through: i64,
+}
+
+/// The number of entries that a reader of the stream gets at once.
+const STREAM_PAGE_SIZE: usize = 1000;
+
+impl Operations {
+    /// Lists changes and rejections.
+    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> ApiResult<AuditLog> {
+        self.audit_page(caller, request, |_| true).await
+    }
+
+    /// The entries that follow the revision `after`.
+    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> ApiResult<AuditStreamPage> {
+        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+        let records = self.kernel.records(caller);
+        self.blocking(move |_| {
+            let _permit = permit;
+            let (entries, through) = records.audit_log_after(Zxid(after), STREAM_PAGE_SIZE);
+            Ok(AuditStreamPage {
+                entries: entries.iter().map(|entry| describe_change(&records, entry)).collect(),
+                through: through.0,
+            })
+        })
+        .await
+    }
+
+    /// Lists the changes of rules and configurations.
+    pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> ApiResult<ChangeList> {
+        let ListChanges {
+            q,
+            lines,
+            namespace,
+            routine,
+            from,
+            to,
+            before,
+            size,
+            format,
+        } = request;
+        let request = ListAudit {
+            q,
+            lines,
+            namespace,
+            routine,
+            from,
+            to,
+            before,
+            size,
+            format,
+        };
+        let log = self
+            .audit_page(caller, request, |entry| !entry.configs.is_empty())
+            .await?;
+        Ok(ChangeList {
+            revision: log.revision,
+            next: log.next,
+            changes: log.entries,
+        })
+    }
+
+    /// The log is never counted, so a page only names the start of the next one.
+    async fn audit_page(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: ListAudit,
+        is_wanted: fn(&AuditEntry) -> bool,
+    ) -> ApiResult<AuditLog> {
+        let size = self.kernel.pages(&request).size()?;
+        let now = wall_time();
+        let query = AuditQuery {
+            namespace: request.namespace,
+            hides_routine: request.routine == Some(false),
+            from: request.from.map(|time| time.resolve(now)),
+            to: request.to.map(|time| time.resolve(now)),
+            before: request.before,
+            limit: if request.format.is_some() { usize::MAX } else { size },
+        };
+        // An export is complete.
+        let describe = if request.format.is_some() {
+            describe_change
+        } else {
+            describe_change_row
+        };
+        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+        let records = self.kernel.records(caller);
+        self.blocking(move |_| {
+            let _permit = permit;
+            let search = AuditSearch::new(&request.q.unwrap_or_default(), request.lines == Some(false));
+            let entries = query.search(&records, |entry| is_wanted(entry) && search.matches(&records, entry));
+            Ok(AuditLog {
+                revision: records.revision().0,
+                next: entries.get(size - 1).map(|last| last.zxid.0),
+                entries: entries.iter().map(|entry| describe(&records, entry)).collect(),
+            })
+        })
+        .await
+    }
+}
