@@ -73,7 +73,6 @@ impl Operations {
             if let Err(error) = maintained.await {
                 tracing::warn!(%error, "cannot write call statistics");
             }
-            self.forget_abandoned_followers(now);
             if is_in_charge {
                 self.remove_old_records(now);
                 if let Err(error) = self.remove_ended_mutes(now).await {

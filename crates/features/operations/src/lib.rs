@@ -39,5 +39,6 @@ pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
+pub use sites::{FollowerRecord, Sites};
 pub use topic_stream::{is_operator_topic, stream_topics};
 pub use traffic::serve_monitor;

@@ -7,13 +7,12 @@ use orana_access::Caller;
 use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberHealth, MemberLoad, MemberState};
 use orana_catalog::{describe_member_role, describe_state_check};
 use orana_kernel::Blocking;
-use orana_member::{MemberQuery, MemberSummary, QueryEncoding, wall_time};
+use orana_member::{MemberQuery, MemberSummary, QueryEncoding};
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
 use crate::metric_history::HistoryQuery;
-use crate::sites::{FollowersQuery, LinkStatusQuery};
 use crate::traffic::SeriesQuery;
 
 #[derive(Serialize, Deserialize)]
@@ -53,10 +52,6 @@ impl Operations {
     pub(crate) fn answer_members(self: &Arc<Self>) {
         let member = self.kernel.members();
         member.answer(self, |this, query: SeriesQuery| Ok(this.statistics.query(&query)));
-        member.answer(self, |this, LinkStatusQuery| Ok(this.link_statuses()));
-        member.answer(self, |this, FollowersQuery(drain)| {
-            Ok(this.followers.heard(drain, wall_time()))
-        });
         member.answer(self, |this, LoadQuery| Ok(this.load()));
         member.answer(self, |this, HistoryQuery(id)| {
             Ok((this.kernel.members().own_status().member.to_string() == id).then(|| this.own_history()))

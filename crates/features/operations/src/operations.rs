@@ -22,7 +22,7 @@ use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::server_problems::ProblemStarts;
-use crate::sites::{FollowerContacts, SiteLinks};
+use crate::sites::Sites;
 use crate::traffic::rules::RuleCache;
 use crate::traffic::{RateCache, SeriesStore};
 
@@ -62,6 +62,7 @@ pub type ProtocolLoad = Box<dyn Fn() -> ProtocolReport + Send + Sync>;
 pub struct Operations {
     /// TEMPORARY
     pub kernel: Arc<Kernel>,
+    pub(crate) sites: Arc<Sites>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -70,14 +71,12 @@ pub struct Operations {
     pub(crate) samples: SampleRing,
     pub(crate) trends: TrendHistory,
     pub(crate) problem_starts: ProblemStarts,
-    pub(crate) sites: SiteLinks,
     pub(crate) deliveries: Arc<DeliveryTracker>,
     pub(crate) surveys: SurveyCache,
     pub(crate) revision_clock: RevisionClock,
     pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
     pub(crate) deregistrations: Arc<Deregistrations>,
-    pub(crate) followers: FollowerContacts,
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
     pub(crate) rules: RuleCache,
@@ -91,6 +90,7 @@ impl Operations {
     /// The caller must start the background tasks with [`Operations::spawn_tasks`].
     pub fn new(
         kernel: Arc<Kernel>,
+        sites: Arc<Sites>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
@@ -101,14 +101,12 @@ impl Operations {
             samples: SampleRing::default(),
             trends: TrendHistory::default(),
             problem_starts: ProblemStarts::default(),
-            sites: SiteLinks::default(),
             deliveries: Arc::default(),
             surveys: SurveyCache::default(),
             revision_clock: RevisionClock::default(),
             statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),
-            followers: FollowerContacts::default(),
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
             rules: RuleCache::default(),
@@ -117,6 +115,7 @@ impl Operations {
             last_changes: Arc::default(),
             limits: OperationLimits::default(),
             kernel,
+            sites,
             catalog,
             access,
             config,
@@ -137,9 +136,6 @@ impl Operations {
         system.spawn(tasks, "delivery-tracking", &self.deliveries, DeliveryTracker::run);
         tasks.spawn_restarting("change-expiry", self, |operations| async move {
             operations.expire().await;
-        });
-        tasks.spawn_restarting("site-links", self, |operations| async move {
-            operations.follow_sites().await;
         });
         tasks.spawn_restarting("site-drain-reports", self, |operations| async move {
             operations.report_to_sites().await;

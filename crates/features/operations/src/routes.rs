@@ -11,7 +11,7 @@ use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::Secret;
 use orana_transport::ApiError;
-use orana_transport::routing::RouteAccess::{AdminOrServerUser, Public, RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
+use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
 use orana_transport::routing::{ResponseHead, Routes, route};
 use utoipa_axum::routes;
 
@@ -58,9 +58,6 @@ fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
         )
         .add(on, route(Viewer, Operations::explain_call))
         .add(on, route(Viewer, Operations::service_urls))
-        .add(on, route(Viewer, Operations::get_service_sites))
-        .add(on, route(Operator, Operations::set_site_policy))
-        .add(on, route(Viewer, Operations::list_site_policies))
         .add(on, route(Viewer, Operations::get_traffic))
         .add(on, route(Viewer, Operations::compare_instances))
         .add(
@@ -94,25 +91,29 @@ fn drains(router: Routes, on: &Arc<Operations>) -> Routes {
 }
 
 fn configs(router: Routes, on: &Arc<Operations>) -> Routes {
-    let get = route(RoleButNoGuest(Viewer), Operations::get_config).head(|config| ResponseHead {
-        etag: Some(config.etag.clone()),
-        ..ResponseHead::default()
-    });
-    let put = route(Operator, Operations::put_config)
-        .or_status(StatusCode::CREATED)
-        .head(|written| ResponseHead {
-            has_other_status: written.created,
-            etag: Some(written.etag.clone()),
-            session_token: None,
-        });
     router
         .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
         .add(
             on,
             route(RoleButNoGuest(Viewer), Operations::list_configs).rows(|list| list.configs),
         )
-        .add(on, get)
-        .add(on, put)
+        .add(
+            on,
+            route(RoleButNoGuest(Viewer), Operations::get_config).head(|config| ResponseHead {
+                etag: Some(config.etag.clone()),
+                ..ResponseHead::default()
+            }),
+        )
+        .add(
+            on,
+            route(Operator, Operations::put_config)
+                .or_status(StatusCode::CREATED)
+                .head(|written| ResponseHead {
+                    has_other_status: written.created,
+                    etag: Some(written.etag.clone()),
+                    session_token: None,
+                }),
+        )
         .add(on, route(Operator, Operations::delete_config))
         .add(on, route(Operator, Operations::delete_configs))
         .add(on, route(Operator, Operations::restore_version))
@@ -132,10 +133,11 @@ fn configs(router: Routes, on: &Arc<Operations>) -> Routes {
 }
 
 fn rollouts(router: Routes, on: &Arc<Operations>) -> Routes {
-    // JSON escapes line breaks and quotes.
-    let start = route(Operator, Operations::start_rollout).body_limit(2 * MAX_CONFIG_BYTES);
     router
-        .add(on, start)
+        .add(
+            on,
+            route(Operator, Operations::start_rollout).body_limit(2 * MAX_CONFIG_BYTES),
+        )
         .add(on, route(RoleButNoGuest(Viewer), Operations::get_rollout))
         .add(on, route(Operator, Operations::change_rollout))
         .add(on, route(RoleButNoGuest(Viewer), Operations::list_rollouts))
@@ -202,7 +204,6 @@ fn incidents(router: Routes, on: &Arc<Operations>) -> Routes {
 }
 
 fn accounts(router: Routes, on: &Arc<Operations>) -> Routes {
-    let set_up = route(Public, Operations::set_up).creates();
     router
         .add(on, route(Admin, Operations::list_users).rows(|list| list.users))
         .add(on, route(Admin, Operations::add_user).creates())
@@ -234,7 +235,12 @@ fn accounts(router: Routes, on: &Arc<Operations>) -> Routes {
             on,
             route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.session_token))),
         )
-        .add(on, set_up.head(|login| cookie(Some(&login.session_token))))
+        .add(
+            on,
+            route(Public, Operations::set_up)
+                .creates()
+                .head(|login| cookie(Some(&login.session_token))),
+        )
         .add(
             on,
             route(Public, Operations::log_in).head(|login| cookie(Some(&login.session_token))),
@@ -278,26 +284,25 @@ async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProble
 }
 
 fn namespaces(router: Routes, on: &Arc<Operations>) -> Routes {
-    let create = route(RoleEverywhere(Operator), Operations::create_namespace).creates();
-    let import = route(Operator, Operations::import_configs).body_limit(MAX_IMPORT_BYTES);
     router
         .add(on, route(Viewer, Operations::list_namespaces))
-        .add(on, create)
+        .add(
+            on,
+            route(RoleEverywhere(Operator), Operations::create_namespace).creates(),
+        )
         .add(on, route(RoleEverywhere(Operator), Operations::change_namespace))
         .add(on, route(RoleEverywhere(Operator), Operations::delete_namespace))
-        .add(on, import)
+        .add(
+            on,
+            route(Operator, Operations::import_configs).body_limit(MAX_IMPORT_BYTES),
+        )
         .add(on, route(Operator, Operations::export_configs))
         .add(on, route(Operator, Operations::clone_configs))
         .add(on, route(RoleButNoGuest(Viewer), Operations::compare_namespaces))
 }
 fn sites(router: Routes, on: &Arc<Operations>) -> Routes {
     router
-        .add(on, route(Viewer, Operations::list_sites))
-        .add(on, route(AdminOrServerUser, Operations::add_site))
-        .add(on, route(AdminOrServerUser, Operations::remove_site))
-        .add(on, route(RoleButNoGuest(Reader), Operations::read_offer))
         .add(on, route(RoleButNoGuest(Reader), Operations::report_drains))
-        .add(on, route(RoleEverywhere(Operator), Operations::forget_follower))
         .add(
             on,
             route(RoleEverywhere(Operator), Operations::start_site_drain).creates(),

@@ -117,7 +117,7 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
 impl Operations {
     /// The problems of members and cluster, the most urgent one first.
     pub(crate) async fn server_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
-        let (members, of_links) = tokio::join!(self.describe_members(), Box::pin(self.link_problems(caller)));
+        let (members, of_links) = tokio::join!(self.describe_members(), Box::pin(self.sites.link_problems(caller)));
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
         if !caller.is_guest() && self.access.needs_setup() {

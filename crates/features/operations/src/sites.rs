@@ -16,21 +16,25 @@ mod offer;
 mod offer_log;
 mod policies;
 mod reasons;
+mod routes;
 mod settings;
 mod supervisor;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use orana_access::Caller;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::sites::{AddSite, AddedSite, LinkState, ListSites, RemoveSite, SiteLink, SiteList};
 use orana_api::{ProblemCode, TimeSpan};
-use orana_catalog::LinkRecord;
+use orana_catalog::{Exception, LinkRecord};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_kernel::{Blocking, record_change};
+use orana_kernel::{Blocking, Kernel, SystemCaller, record_change};
+use orana_member::panic_policy::Mutex;
+use orana_member::supervisor::Supervisor;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{ServiceDirectory, State};
@@ -38,12 +42,60 @@ use orana_transport::{ApiError, ApiResult};
 
 use self::connection::SiteConnection;
 use self::follower::LinkStatus;
-use crate::Operations;
+use self::offer::SiteOffer;
+use self::supervisor::RunningLink;
 
 pub(crate) use self::connection::printable;
-pub(crate) use self::followers::{FollowerContacts, FollowerRecord, FollowersQuery, evaluate};
-pub(crate) use self::settings::MAX_KEEP;
-pub(crate) use self::supervisor::{LinkStatusQuery, SiteLinks};
+pub use self::followers::FollowerRecord;
+pub(crate) use self::followers::{AwaitedDrain, FollowerContacts, FollowersQuery};
+pub(crate) use self::supervisor::LinkStatusQuery;
+
+/// How often the followers that have stopped asking are looked for.
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The links of this site to others, and the sites that follow it.
+pub struct Sites {
+    kernel: Arc<Kernel>,
+    /// What this member offers to its followers; `None` while none asks.
+    offer: Mutex<Option<SiteOffer>>,
+    /// The links that this member follows. Empty unless it leads.
+    running: Mutex<BTreeMap<String, RunningLink>>,
+    followers: FollowerContacts,
+}
+
+impl Sites {
+    /// Creates the feature, and lets it answer the other members.
+    pub fn new(kernel: Arc<Kernel>) -> Arc<Sites> {
+        let sites = Arc::new(Sites {
+            kernel,
+            offer: Mutex::default(),
+            running: Mutex::default(),
+            followers: FollowerContacts::default(),
+        });
+        let members = sites.kernel.members();
+        members.answer(&sites, |sites, LinkStatusQuery| Ok(sites.link_statuses()));
+        members.answer(&sites, |sites, FollowersQuery(drain)| {
+            Ok(sites.followers.heard(drain, wall_time()))
+        });
+        sites
+    }
+
+    /// Spawns the tasks that follow other sites, and forget followers that have stopped asking.
+    pub fn spawn_tasks(self: &Arc<Self>, system: &SystemCaller, tasks: &Supervisor) {
+        system.spawn(tasks, "site-links", self, Sites::follow_sites);
+        system.spawn(tasks, "site-followers", self, |sites, system| async move {
+            loop {
+                tokio::time::sleep(CLEANUP_INTERVAL).await;
+                sites.forget_abandoned_followers(&system, system.member().expiry_time());
+            }
+        });
+    }
+
+    /// The state, to read the records of links and followers.
+    fn link_state(&self) -> State {
+        self.kernel.unfiltered_state(Exception::SiteLinks)
+    }
+}
 
 /// Each link has a task, connections and series of metrics.
 const MAX_LINKS: usize = 32;
@@ -162,7 +214,7 @@ fn link_error(link: &LinkRecord, reason: &str) -> ApiError {
     )
 }
 
-impl Operations {
+impl Sites {
     /// Shows the name of this site, the sites that it follows, and those that follow it.
     ///
     /// # Errors
@@ -184,7 +236,7 @@ impl Operations {
     pub async fn add_site(self: &Arc<Self>, caller: &Caller, request: AddSite) -> ApiResult<AddedSite> {
         caller.check_path("*", "/")?;
         let link = settings::check_link(self.kernel.site(), &request)?;
-        let names = self.member.read(LinkRecord::names);
+        let names = LinkRecord::names(&self.link_state());
         let replaced = names.contains(&link.name);
         if !replaced && names.len() >= MAX_LINKS {
             let detail = format!("a site can follow at most {MAX_LINKS} others");
@@ -220,7 +272,11 @@ impl Operations {
         let removal = record_change([LinkRecord::removal(&link.name)]);
         self.kernel.commit(caller, note, removal).await??;
         // If this fails, the leader does it.
-        Box::pin(self.clear_removed_link(&link.name)).await?;
+        let cleanup = link_lease::cleanup(&self.link_state(), &link.name);
+        for action in cleanup {
+            // The leader's task may have been faster, and then the lease no longer exists.
+            let _ = self.kernel.commit_unaudited(caller, action).await?;
+        }
         Ok(link)
     }
 
@@ -231,7 +287,7 @@ impl Operations {
 
     /// All links with the states that the leader knows, sorted by name.
     pub(crate) async fn describe_links(self: &Arc<Self>) -> ApiResult<Vec<SiteLink>> {
-        if self.member.read(LinkRecord::names).is_empty() {
+        if LinkRecord::names(&self.link_state()).is_empty() {
             return Ok(Vec::new());
         }
         let statuses = match self.link_statuses() {
@@ -245,8 +301,8 @@ impl Operations {
                 .flatten()
                 .last(),
         };
-        self.blocking(move |operations| {
-            let state = operations.member.clone_state();
+        self.blocking(move |sites| {
+            let state = sites.link_state();
             Ok(describe_all(&state, statuses.as_deref(), wall_time()))
         })
         .await
@@ -255,7 +311,7 @@ impl Operations {
     /// The links, if this member leads. For metrics. Blocks.
     pub fn followed_links(&self) -> Vec<SiteLink> {
         match self.link_statuses() {
-            Some(statuses) => describe_all(&self.member.clone_state(), Some(&statuses), wall_time()),
+            Some(statuses) => describe_all(&self.link_state(), Some(&statuses), wall_time()),
             None => Vec::new(),
         }
     }

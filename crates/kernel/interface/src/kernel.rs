@@ -7,12 +7,13 @@ use std::sync::Arc;
 use orana_access::{AccessControl, Caller};
 use orana_api::{ListRequest, Written};
 use orana_catalog::{
-    Author, Catalog, ConfigPlan, Exception, HttpProbe, ProbeOutcome, ProbeOwner, Records, UnrestrictedView, View,
+    Author, Catalog, ConfigPlan, Exception, HttpProbe, Listing, ProbeOutcome, ProbeOwner, Records, UnrestrictedView,
+    View,
 };
 use orana_core::BoxFuture;
 use orana_member::supervisor::Supervisor;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, RecordWrite, RejectionReason, Zxid};
+use orana_state::{CommandAction, RecordWrite, RejectionReason, State, Zxid};
 use orana_transport::routing::{RequestCheck, RequestScope};
 use orana_transport::{ApiError, ApiResult};
 use tokio::sync::watch;
@@ -94,6 +95,16 @@ impl Kernel {
     /// The records of all accounts, for one of the listed exceptions.
     pub fn unrestricted_records(&self, _: Exception) -> Records {
         self.catalog.unrestricted_records()
+    }
+
+    /// A copy of the whole state, for one of the listed exceptions.
+    pub fn unfiltered_state(&self, _: Exception) -> State {
+        self.catalog.member().clone_state()
+    }
+
+    /// The listings of all directories, for one of the listed exceptions. Blocks.
+    pub fn unfiltered_listings(&self, _: Exception) -> Vec<Arc<Listing>> {
+        self.catalog.listings()
     }
 
     /// Makes a change in the name of the caller: charges its account, and writes `note` to the audit log in the same

@@ -7,6 +7,8 @@ use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 use serde_json::Value;
 
+/// The most names that a response lists outside of a page, such as the consumers that a change affects.
+pub const MAX_LISTED: usize = 20;
 const DEFAULT_SIZE: u32 = 50;
 const MAX_PAGE: u32 = 1 << 30;
 

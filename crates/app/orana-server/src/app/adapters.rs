@@ -13,7 +13,7 @@ use orana_core::Timestamp;
 use orana_kernel::{Kernel, KernelSettings};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic, Sites};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -36,6 +36,7 @@ pub(super) struct Adapters {
     pub(super) operations: Arc<Operations>,
     pub(super) access: Arc<AccessControl>,
     kernel: Arc<Kernel>,
+    pub(super) sites: Arc<Sites>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -118,13 +119,16 @@ impl Adapters {
                 .map(|port| port.address),
         };
         let (kernel, system) = Kernel::start(catalog.clone(), &access, settings, tasks);
+        let sites = Sites::new(kernel.clone());
         let operations = Operations::new(
             kernel.clone(),
+            sites.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
             Box::new(move || measured.report()),
         );
+        sites.spawn_tasks(&system, tasks);
         operations.spawn_tasks(&system, tasks);
         let instances = InstanceApi::new(
             catalog.clone(),
@@ -142,6 +146,7 @@ impl Adapters {
             access,
             eureka,
             kernel,
+            sites,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -178,12 +183,13 @@ impl Adapters {
         let check: Arc<dyn RequestCheck> = self.kernel.clone();
         let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
             .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
+            .mount(self.sites.routes(), Some(&check))
             .mount(self.operations.routes(), Some(&check))
             .finish();
 
         let (connected, catalog, access) = (self.connected.clone(), self.catalog.clone(), self.access.clone());
-        let operations = self.operations.clone();
-        let render_metrics = move || metrics::render(&connected, &catalog, &access, &operations.followed_links());
+        let sites = self.sites.clone();
+        let render_metrics = move || metrics::render(&connected, &catalog, &access, &sites.followed_links());
         orana_protocol_http::probe_routes(self.connected.member.clone(), Arc::new(render_metrics))
             .merge(api.clone())
             .fallback_service(console::pages(api, self.catalog.clone(), site.prefix.clone()))

@@ -321,7 +321,7 @@ impl Operations {
     }
 
     async fn drain_forecast(self: &Arc<Self>, view: &View, targets: Vec<DrainTarget>) -> ApiResult<DrainForecast> {
-        let mut links = self.describe_links().await?;
+        let mut links = self.sites.describe_links().await?;
         links.retain(|link| link.state == LinkState::Following);
         let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
         let view = view.clone();

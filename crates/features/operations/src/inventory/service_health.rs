@@ -10,6 +10,7 @@ use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Subscriber, View};
 use orana_core::Timestamp;
 use orana_kernel::Blocking;
+use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
@@ -18,7 +19,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::problems::why_none_serves;
 use crate::Operations;
 use crate::traffic::cautions;
-use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME, MAX_LISTED, RuleEvaluation};
+use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME, RuleEvaluation};
 use crate::traffic::rules::{
     RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
 };

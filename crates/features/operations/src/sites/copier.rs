@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 use orana_api::site_offer::OfferedDirectory;
 use orana_catalog::{Author, CatalogError, LinkRecord, ServiceId, SiteDocumentPlan};
 use orana_core::audit::AuditEvent;
-use orana_kernel::Blocking;
+use orana_kernel::{Blocking, SystemCaller};
 use orana_member::MemberError;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
@@ -19,7 +19,6 @@ use super::copy_plan::{
     ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, SkippedCopies, location,
 };
 use super::settings::link_filter;
-use crate::Operations;
 
 /// Local applications can add themselves to a mapping at the same time.
 const MAX_DESCRIPTION_ATTEMPTS: usize = 16;
@@ -30,7 +29,7 @@ const SHARE_PERCENT: u64 = 5;
 /// One pass over the offer of a site: all its instances, and then their changes. After an error, the state may differ
 /// from the count, so the follower starts a new pass.
 pub(super) struct SiteCopier {
-    operations: Arc<Operations>,
+    system: SystemCaller,
     planner: Arc<CopyPlanner>,
     /// The first remote account that was named for each directory. It pays for all copies there, so that it is also credited
     /// for their removal. Whoever can register in a directory can disturb that service anyway.
@@ -46,12 +45,12 @@ pub(super) struct SiteCopier {
 impl SiteCopier {
     /// The next page must be the first one of the offer.
     pub(super) async fn start(
-        operations: &Arc<Operations>,
+        system: &SystemCaller,
         link: &LinkRecord,
         lease: LeaseId,
     ) -> Result<SiteCopier, LinkFailure> {
         let mut copier = SiteCopier {
-            operations: operations.clone(),
+            system: system.clone(),
             planner: Arc::new(CopyPlanner {
                 site: link.name.clone(),
                 lease,
@@ -88,7 +87,7 @@ impl SiteCopier {
     pub(super) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
         if !directories.is_empty() {
             let count = self.tally.count;
-            let share = self.operations.kernel.members().state_usage().max_bytes / 100 * SHARE_PERCENT;
+            let share = self.system.member().state_usage().max_bytes / 100 * SHARE_PERCENT;
             let payers = self.note_accounts(&directories);
             let plan = self.with_state(move |planner, state| {
                 let has_room = |directory: &ServiceDirectory| {
@@ -141,9 +140,9 @@ impl SiteCopier {
         &self,
         work: impl FnOnce(&CopyPlanner, &State) -> T + Send + 'static,
     ) -> Result<T, LinkFailure> {
-        let planner = self.planner.clone();
-        let work = move |operations: &Operations| Ok(work(&planner, &operations.member.clone_state()));
-        self.operations.blocking(work).await.map_err(LinkFailure::local)
+        let system = self.system.clone();
+        let work = move |planner: &CopyPlanner| Ok(work(planner, &system.member().clone_state()));
+        self.planner.blocking(work).await.map_err(LinkFailure::local)
     }
 
     async fn execute(&mut self, plan: CopyPlan) -> Result<(), LinkFailure> {
@@ -164,7 +163,7 @@ impl SiteCopier {
                 }
             }
         }
-        let member = self.operations.member.clone();
+        let member = self.system.member().clone();
         member.wait_for_capacity().await;
         let propose = |planned: &PlannedWrite| {
             let action = CommandAction::WriteSiteCopies(Box::new(planned.write.clone()));
@@ -254,7 +253,7 @@ impl SiteCopier {
             let note = AuditNote::new(AuditEvent::MetadataCopied { path: path.to_string() }, Some(&reason));
             let payer = self.payer(&description.directory);
             let author = Author::ServerFor(&payer);
-            match self.operations.catalog.commit(author, note, plan.writes).await {
+            match self.system.catalog().commit(author, note, plan.writes).await {
                 Err(CatalogError::Replaced(_)) => {}
                 committed => return Ok(committed.map(drop)),
             }

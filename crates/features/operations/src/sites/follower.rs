@@ -1,6 +1,5 @@
 //! Follows one other site. It runs at the leader, and no local write waits for it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::client::ApiClient;
@@ -8,6 +7,7 @@ use orana_api::site_offer::OfferPage;
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
 use orana_core::{Backoff, Timestamp};
+use orana_kernel::SystemCaller;
 use orana_member::wall_time;
 use orana_state::{State, Zxid};
 use serde::{Deserialize, Serialize};
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::connection::{LinkFailure, SiteConnection, printable};
 use super::copier::SiteCopier;
-use crate::Operations;
+use super::link_lease::{end_link_lease, renew_link_lease, store_silence};
 
 /// The timeout of the long poll.
 const MAX_WAIT: Duration = Duration::from_secs(2);
@@ -79,7 +79,7 @@ struct OfferPass {
 }
 
 pub(super) struct SiteFollower {
-    operations: Arc<Operations>,
+    system: SystemCaller,
     link: LinkRecord,
     connection: SiteConnection,
     progress: watch::Sender<LinkProgress>,
@@ -93,13 +93,13 @@ pub(super) struct SiteFollower {
 
 impl SiteFollower {
     pub(super) fn new(
-        operations: Arc<Operations>,
+        system: SystemCaller,
         link: LinkRecord,
         connection: SiteConnection,
         progress: watch::Sender<LinkProgress>,
     ) -> SiteFollower {
         SiteFollower {
-            operations,
+            system,
             link,
             connection,
             progress,
@@ -113,11 +113,11 @@ impl SiteFollower {
     /// Runs until it is dropped.
     pub(super) async fn run(mut self) {
         // A new leader may not have applied the copies of the previous one yet.
-        while self.operations.member.catch_up().await.is_err() {
+        while self.system.member().catch_up().await.is_err() {
             sleep(MIN_RETRY_DELAY).await;
         }
         let unresponsive_since =
-            (self.operations.member).read(|state| LinkRecord::unresponsive_since(state, &self.link.name));
+            (self.system.member()).read(|state| LinkRecord::unresponsive_since(state, &self.link.name));
         self.last_contact_at = unresponsive_since.unwrap_or(self.last_contact_at);
         self.progress
             .send_modify(|progress| progress.status.responded_at = unresponsive_since);
@@ -181,13 +181,13 @@ impl SiteFollower {
         let directories = std::mem::take(&mut page.directories);
         pass.copier.copy(directories, page.has_more).await?;
         // Renew only after validation, because invalid responses must not keep old copies alive.
-        let lease = self.operations.renew_link_lease(&self.link).await;
+        let lease = renew_link_lease(&self.system, &self.link).await;
         if lease.map_err(LinkFailure::local)? != pass.copier.lease() {
             // The copies have expired in the meantime.
             return Ok(());
         }
         self.last_contact_at = wall_time();
-        let stored = self.operations.store_silence(&self.link.name, None).await;
+        let stored = store_silence(&self.system, &self.link.name, None).await;
         stored.map_err(LinkFailure::local)?;
         if !page.has_more {
             self.note_success(&mut pass, &page, one_way + arrived.elapsed());
@@ -197,16 +197,16 @@ impl SiteFollower {
     }
 
     async fn start_pass(&self, cursor: String) -> Result<OfferPass, LinkFailure> {
-        let current = self.operations.member.read(|state| {
+        let current = self.system.member().read(|state| {
             let lease = LinkRecord::lease(state, &self.link.name)?;
             state.lease(lease).and(Some(lease))
         });
         let lease = match current {
             Some(lease) => lease,
-            None => (self.operations.renew_link_lease(&self.link).await).map_err(LinkFailure::local)?,
+            None => (renew_link_lease(&self.system, &self.link).await).map_err(LinkFailure::local)?,
         };
         Ok(OfferPass {
-            copier: SiteCopier::start(&self.operations, &self.link, lease).await?,
+            copier: SiteCopier::start(&self.system, &self.link, lease).await?,
             cursor,
             misses: 0,
             verified_at: Instant::now(),
@@ -221,8 +221,7 @@ impl SiteFollower {
         };
         let lease = pass.copier.lease();
         let is_current = |state: &State| state.lease(lease).is_some() && pass.copier.matches_policies(state);
-        let mut is_valid =
-            self.operations.member.read(is_current) && pass.ends_at.is_none_or(|end| Instant::now() < end);
+        let mut is_valid = self.system.member().read(is_current) && pass.ends_at.is_none_or(|end| Instant::now() < end);
         if is_valid && pass.verified_at.elapsed() >= VERIFY_INTERVAL {
             pass.verified_at = Instant::now();
             is_valid = pass.copier.matches_state().await?;
@@ -257,7 +256,7 @@ impl SiteFollower {
         self.log_change(state, error.as_deref());
         let applied = AppliedRevision {
             remote: page.revision,
-            local: self.operations.member.read(State::zxid),
+            local: self.system.member().read(State::zxid),
         };
         self.progress.send_modify(|progress| {
             progress.applied = Some(applied);
@@ -275,19 +274,19 @@ impl SiteFollower {
     async fn note_failure(&self, failure: LinkFailure) {
         let name = &self.link.name;
         let copies_end_at = self.last_contact_at + self.link.keep;
-        let mut written = self.operations.store_silence(name, Some(self.last_contact_at)).await;
+        let mut written = store_silence(&self.system, name, Some(self.last_contact_at)).await;
         // The lease alone is not enough, because a leader change or self-preservation extends it.
         if wall_time() >= copies_end_at
             && self
-                .operations
-                .member
+                .system
+                .member()
                 .read(|state| LinkRecord::lease(state, name).is_some())
         {
             tracing::warn!(
                 site = name,
                 "the copies of another site are removed, because it has not responded in time"
             );
-            written = self.operations.end_link_lease(name).await;
+            written = end_link_lease(&self.system, name).await;
         }
         if let Err(error) = written {
             tracing::debug!(site = name, %error, "cannot record that another site is not responding; retrying");

@@ -7,7 +7,7 @@ use std::time::Duration;
 use orana_access::{AccessScopes, Caller, Role, RoleBinding};
 use orana_api::ProblemCode;
 use orana_api::site_offer::{OfferPage, OfferedDirectory, OfferedInstance, ReadOffer};
-use orana_catalog::{OfferedEntry, REVISION_KEY, offered_document};
+use orana_catalog::{Exception, OfferedEntry, REVISION_KEY, offered_document};
 use orana_kernel::Blocking;
 use orana_state::{InstanceKind, ServiceDirectory, State};
 use orana_transport::{ApiError, ApiResult};
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use super::offer_log::{OfferChange, OfferLog};
 use super::settings::link_filter;
-use crate::Operations;
+use crate::sites::Sites;
 
 const MAX_WAIT: Duration = Duration::from_secs(30);
 /// A page ends with the change that fills it.
@@ -134,7 +134,7 @@ impl<'a> PageBuilder<'a> {
     }
 }
 
-impl Operations {
+impl Sites {
     /// For sites only: reads the instances that were registered here, or waits for their next change.
     ///
     /// # Errors
@@ -148,7 +148,7 @@ impl Operations {
         });
         let arrived = Instant::now();
         let deadline = arrived + Duration::from_millis(request.wait_ms).min(MAX_WAIT);
-        let mut changes = self.catalog.changes();
+        let mut changes = self.kernel.service_changes();
         let mut cursor = request.cursor;
         loop {
             let started = Instant::now();
@@ -157,7 +157,7 @@ impl Operations {
             self.check_offering()?;
             let page = {
                 let view = view.clone();
-                self.blocking(move |operations| Ok(operations.read_page(&view, cursor.as_deref())))
+                self.blocking(move |sites| Ok(sites.read_page(&view, cursor.as_deref())))
                     .await?
             };
             self.check_offering()?;
@@ -194,7 +194,7 @@ impl Operations {
 
     /// Blocks.
     fn read_page(&self, view: &OfferView, cursor: Option<&str>) -> OfferPage {
-        let mut offer = self.sites.offer.lock();
+        let mut offer = self.offer.lock();
         if offer.is_none() && cursor.is_some() {
             return OfferPage::default();
         }
@@ -205,10 +205,12 @@ impl Operations {
         });
         // In this order, so that the log contains at least this revision.
         let revision = self.kernel.revision();
-        let generation = Some(self.catalog.generation());
+        let generation = Some(self.kernel.service_generation());
         if offer.generation != generation {
-            let listings = self.catalog.listings();
-            offer.log.update(&self.member.clone_state(), &listings);
+            let listings = self.kernel.unfiltered_listings(Exception::SiteOffer);
+            offer
+                .log
+                .update(&self.kernel.unfiltered_state(Exception::SiteOffer), &listings);
             offer.generation = generation;
         }
         offer.read_at = Instant::now();
@@ -221,7 +223,7 @@ impl Operations {
             return OfferPage::default();
         };
 
-        let state = self.member.clone_state();
+        let state = self.kernel.unfiltered_state(Exception::SiteOffer);
         let mut page = PageBuilder {
             log,
             state: &state,
@@ -255,7 +257,7 @@ impl Operations {
 
     /// Frees the memory of a log that no follower reads.
     pub(super) fn drop_idle_offer(&self) {
-        if let Some(mut offer) = self.sites.offer.try_lock() {
+        if let Some(mut offer) = self.offer.try_lock() {
             offer.take_if(|offer| offer.read_at.elapsed() > IDLE_TIMEOUT);
         }
     }

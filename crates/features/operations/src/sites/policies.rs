@@ -10,28 +10,28 @@ use orana_api::site_policies::{
     SitePolicyList, SiteSelection,
 };
 use orana_api::sites::{LinkState, SiteLink};
-use orana_catalog::{DEFAULT_GROUP, Instance, LinkRecord, Service, ServiceId, View, check_copy_directory};
+use orana_catalog::{DEFAULT_GROUP, Instance, Service, ServiceId, View, check_copy_directory};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_kernel::record_change;
 use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
-use orana_state::{InstanceRecord, State};
 use orana_transport::ApiResult;
 
 use super::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
-use crate::{Operations, sites};
+use crate::sites::{self, Sites};
 
 /// The number of interfaces that the reasons of one application name.
 const MAX_DETOURS: usize = 5;
 
-fn policy_of(state: &State, service: &ServiceId) -> api::SitePolicy {
-    match state.site_policy(service.directory(), service.key()) {
+/// `None` for a service that the caller may not see.
+fn policy_of(view: &View, service: &ServiceId) -> Option<api::SitePolicy> {
+    Some(match view.site_policy(service)? {
         SitePolicy::Fallback => api::SitePolicy::Fallback,
         SitePolicy::Both => api::SitePolicy::Both,
         SitePolicy::Local => api::SitePolicy::Local,
-    }
+    })
 }
 
 /// The applications that Dubbo 3 maps an interface to. The mapping outlives them, so it can name more.
@@ -61,7 +61,7 @@ fn applications_for_policy(view: &View, interface: &Service, policy: SitePolicy)
 /// Says that the calls of an interface leave this site through an application, if they can.
 fn find_detour(view: &View, interface: &Service, links: &[SiteLink]) -> Option<Message> {
     let applications = mapped_applications(view, interface);
-    let describe = |application: &Arc<Service>| describe_selection(view.state(), application, links);
+    let describe = |application: &Arc<Service>| describe_selection(view, application, links);
     let selections: Vec<SiteSelection> = applications.iter().map(describe).collect();
     explain_detour(&interface.id.to_string(), &selections)
 }
@@ -78,22 +78,13 @@ fn shared_interfaces<'s>(view: &'s View, application: &ServiceId) -> Vec<&'s Ser
     view.services().map(Arc::as_ref).filter(is_shared).collect()
 }
 
-fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInstances {
+fn count_remote(view: &View, service: &Service, link: &SiteLink) -> RemoteInstances {
     let id = &service.id;
     // Without quorum, only the catalog knows which copies this member shows.
     let remote = service.instances.iter().filter(|instance| instance.is_remote());
     let listed = remote.filter(|instance| instance.health(Timestamp::MAX).is_listed());
     let listed: BTreeSet<String> = listed.map(|instance| instance.address.to_string()).collect();
-    let lease = LinkRecord::lease(state, &link.name);
-    let mut copied = BTreeSet::new();
-    for copy in state.site_copies_of_service(id.directory(), id.key()) {
-        if copy.registration.lease != lease {
-            continue;
-        }
-        copied.extend(
-            InstanceRecord::decode(copy.registration.record).map(|record| record.normalized_address().to_string()),
-        );
-    }
+    let copied = view.site_copies(service, &link.name);
     RemoteInstances {
         site: link.name.clone(),
         link: link.state,
@@ -105,22 +96,22 @@ fn count_remote(state: &State, service: &Service, link: &SiteLink) -> RemoteInst
     }
 }
 
-fn describe_selection(state: &State, service: &Service, links: &[SiteLink]) -> SiteSelection {
+fn describe_selection(view: &View, service: &Service, links: &[SiteLink]) -> SiteSelection {
     let local: Vec<&Instance> = service.instances.iter().filter(|one| !one.is_remote()).collect();
     let absences: Vec<LocalAbsence> = local.iter().filter_map(|instance| LocalAbsence::of(instance)).collect();
     let mut selection = SiteSelection {
         service: service.id.to_string(),
-        policy: policy_of(state, &service.id),
+        policy: policy_of(view, &service.id).unwrap_or_default(),
         local_instances: local.len(),
         local_serving: local.len() - absences.len(),
-        sites: links.iter().map(|link| count_remote(state, service, link)).collect(),
+        sites: links.iter().map(|link| count_remote(view, service, link)).collect(),
         reasons: Vec::new(),
     };
     selection.reasons = explain_selection(&selection, absences);
     selection
 }
 
-impl Operations {
+impl Sites {
     /// Shows the policy of a service, its instances at each site, and why its calls leave this site or stay.
     pub async fn get_service_sites(
         self: &Arc<Self>,
@@ -148,9 +139,7 @@ impl Operations {
         let mut changed = vec![service.id.clone()];
         changed.extend(applications_for_policy(&view, &service, policy));
         // Success must not reveal the policy of a hidden application.
-        let is_hidden =
-            |id: &ServiceId| *id != service.id && !caller.sees(&id.directory().namespace, &id.directory().path);
-        changed.retain(|id| is_hidden(id) || policy_of(view.state(), id) != request.policy);
+        changed.retain(|id| policy_of(&view, id) != Some(request.policy));
         drop(view);
         let mut writes = Vec::new();
         for id in &changed {
@@ -181,8 +170,9 @@ impl Operations {
         let view = self.kernel.view(caller).await?;
         let mut policies = Vec::new();
         for service in services_in(&view, request.namespace.as_deref()) {
-            let policy = policy_of(view.state(), &service.id);
-            if policy != api::SitePolicy::default() {
+            if let Some(policy) = policy_of(&view, &service.id)
+                && policy != api::SitePolicy::default()
+            {
                 let service = service.id.to_string();
                 policies.push(ServicePolicy { service, policy });
             }
@@ -200,10 +190,9 @@ impl Operations {
         service: &Service,
     ) -> ApiResult<ServiceSites> {
         let links = self.describe_links().await?;
-        let state = view.state();
         let mut applications = mapped_applications(view, service);
         applications.retain(|application| may_read_details(application, caller));
-        let mut own = describe_selection(state, service, &links);
+        let mut own = describe_selection(view, service, &links);
         let is_unused = own.local_instances == 0 && own.sites.iter().all(|remote| remote.instances == 0);
         if is_unused && !applications.is_empty() {
             // The providers register only their applications, so this list explains nothing.
@@ -228,7 +217,7 @@ impl Operations {
             own,
             applications: applications
                 .iter()
-                .map(|application| describe_selection(state, application, &links))
+                .map(|application| describe_selection(view, application, &links))
                 .collect(),
         })
     }

@@ -6,30 +6,23 @@ use std::time::Duration;
 
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
-use orana_member::panic_policy::Mutex;
+use orana_kernel::SystemCaller;
 use orana_member::supervisor::Subtasks;
 use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::Zxid;
+use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 use super::connection::SiteConnection;
 use super::follower::{LinkProgress, LinkStatus, SiteFollower};
-use super::offer::SiteOffer;
-use crate::Operations;
+use super::link_lease::cleanup;
+use crate::sites::Sites;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
-/// What this member keeps about other sites in its memory.
-#[derive(Default)]
-pub(crate) struct SiteLinks {
-    pub(super) offer: Mutex<Option<SiteOffer>>,
-    /// Empty unless this member leads.
-    running: Mutex<BTreeMap<String, RunningLink>>,
-}
-
-struct RunningLink {
+pub(super) struct RunningLink {
     /// The version of its record.
     version: Zxid,
     progress: watch::Receiver<LinkProgress>,
@@ -55,7 +48,7 @@ impl Drop for RunningLink {
     }
 }
 
-impl SiteLinks {
+impl Sites {
     /// The links that this member follows as the leader, by name. A channel closes when its link is changed or
     /// removed, or when another member leads.
     pub(crate) fn progress(&self) -> BTreeMap<String, watch::Receiver<LinkProgress>> {
@@ -65,10 +58,10 @@ impl SiteLinks {
     }
 }
 
-impl Operations {
+impl Sites {
     /// The states of the links; `None` unless this member leads.
     pub(crate) fn link_statuses(&self) -> Option<Vec<LinkStatus>> {
-        let channels = self.sites.progress().into_values();
+        let channels = self.progress().into_values();
         let statuses = channels.map(|progress| progress.borrow().status.clone());
         self.follows_sites().then(|| statuses.collect())
     }
@@ -78,54 +71,60 @@ impl Operations {
     }
 
     /// Runs until it is dropped, which ends the followers, too.
-    pub(crate) async fn follow_sites(self: &Arc<Self>) {
+    pub(crate) async fn follow_sites(self: Arc<Self>, system: SystemCaller) {
         // After a restart of this task, the followers of its previous run are gone.
-        self.sites.running.lock().clear();
+        self.running.lock().clear();
         let mut tasks = Subtasks::<()>::default();
         loop {
             tokio::time::sleep(INTERVAL).await;
             tasks.reap();
             self.drop_idle_offer();
             if !self.follows_sites() {
-                self.sites.running.lock().clear();
+                self.running.lock().clear();
                 continue;
             }
-            self.align_followers(&mut tasks);
-            for name in self.member.read(LinkRecord::removed_names) {
-                if let Err(error) = Box::pin(self.clear_removed_link(&name)).await {
+            self.align_followers(&system, &mut tasks);
+            for name in system.member().read(LinkRecord::removed_names) {
+                if let Err(error) = Box::pin(clear_removed_link(&system, &name)).await {
                     tracing::debug!(site = name, %error, "cannot remove the copies of a removed link; retrying");
                 }
             }
         }
     }
 
-    fn align_followers(self: &Arc<Self>, tasks: &mut Subtasks<()>) {
-        let wanted: BTreeMap<String, Zxid> = self.member.read(|state| {
+    fn align_followers(&self, system: &SystemCaller, tasks: &mut Subtasks<()>) {
+        let wanted: BTreeMap<String, Zxid> = system.member().read(|state| {
             let names = LinkRecord::names(state).into_iter();
             names
                 .filter_map(|name| LinkRecord::version(state, &name).map(|version| (name, version)))
                 .collect()
         });
         let is_wanted = |name: &String, link: &mut RunningLink| wanted.get(name) == Some(&link.version);
-        self.sites.running.lock().retain(is_wanted);
+        self.running.lock().retain(is_wanted);
         for (name, version) in wanted {
-            if self.sites.running.lock().contains_key(&name) {
+            if self.running.lock().contains_key(&name) {
                 continue;
             }
-            let link = self.start_follower(&name, version, tasks);
-            self.sites.running.lock().insert(name, link);
+            let link = self.start_follower(system, &name, version, tasks);
+            self.running.lock().insert(name, link);
         }
     }
 
-    fn start_follower(self: &Arc<Self>, name: &str, version: Zxid, tasks: &mut Subtasks<()>) -> RunningLink {
+    fn start_follower(
+        &self,
+        system: &SystemCaller,
+        name: &str,
+        version: Zxid,
+        tasks: &mut Subtasks<()>,
+    ) -> RunningLink {
         let (sender, progress) = watch::channel(LinkProgress::default());
         sender.send_modify(|progress| {
             progress.status.name = name.to_owned();
             progress.status.version = version.0;
         });
-        let task = match self.prepare_link(name) {
+        let task = match self.prepare_link(system, name) {
             Ok((link, connection)) => {
-                let follower = SiteFollower::new(self.clone(), link, connection, sender);
+                let follower = SiteFollower::new(system.clone(), link, connection, sender);
                 Some(tasks.spawn(follower.run()))
             }
             Err(reason) => {
@@ -144,13 +143,20 @@ impl Operations {
         }
     }
 
-    fn prepare_link(&self, name: &str) -> Result<(LinkRecord, SiteConnection), String> {
+    fn prepare_link(&self, system: &SystemCaller, name: &str) -> Result<(LinkRecord, SiteConnection), String> {
         let own_site = self.kernel.site();
         let own_site = own_site.ok_or("the leader of this site has no name; start all members with `--site NAME`")?;
-        let link = self.member.read(|state| LinkRecord::read(state, name));
+        let link = system.member().read(|state| LinkRecord::read(state, name));
         let link = link.map_err(|error| format!("{error}; add the site again"))?;
         let link = link.ok_or("the link was removed")?;
         let connection = SiteConnection::new(own_site, &link)?;
         Ok((link, connection))
     }
+}
+
+async fn clear_removed_link(system: &SystemCaller, name: &str) -> ApiResult<()> {
+    for action in system.member().read(|state| cleanup(state, name)) {
+        system.propose(action).await?;
+    }
+    Ok(())
 }

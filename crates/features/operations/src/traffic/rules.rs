@@ -16,7 +16,7 @@ pub(crate) mod unknown_methods;
 mod value;
 
 pub(crate) use clause_origins::{ServiceClauses, add_authors};
-pub(crate) use dry_run::{DRY_RUN_TIME, MAX_LISTED, RuleComparison};
+pub(crate) use dry_run::{DRY_RUN_TIME, RuleComparison};
 pub(crate) use editor::{revert_items, set_field};
 pub(crate) use index::{ROUTING_KINDS, RuleCache, RuleIndex, RuleRevisions, governs, rule_subject_of};
 pub(crate) use routed_service::{describe_consumer_name, rule_subject, subscriber_name, unresponsive_consumers};

@@ -8,6 +8,7 @@ use orana_api::{Message, message};
 use orana_catalog::{ServiceKind, View};
 use orana_core::Timestamp;
 use orana_core::registry::tree;
+use orana_kernel::paging::MAX_LISTED;
 use orana_state::{ServiceDirectory, drain};
 use orana_transport::shorten;
 
@@ -15,7 +16,6 @@ use super::DrainRecord;
 use super::forecast::DrainForecast;
 use super::record::Extension;
 use super::target::DrainTarget;
-use crate::traffic::rules::MAX_LISTED;
 
 /// Eureka clients poll least often.
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(30);

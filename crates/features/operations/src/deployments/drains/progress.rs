@@ -9,6 +9,7 @@ use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
 use orana_catalog::{LinkRecord, ListAudience, Subscriber, SubscriberReport, View, describe_protocol_kind};
 use orana_core::Timestamp;
+use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -20,7 +21,6 @@ use super::forecast::serving_providers;
 use super::process_exit::{AddressObservation, ProcessWatch, RunningProcess};
 use super::target::DrainTarget;
 use crate::Operations;
-use crate::traffic::rules::MAX_LISTED;
 
 /// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
 /// moved. The slowest ones are Eureka clients, which need two polls.

@@ -11,6 +11,7 @@ use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, View};
 use orana_core::Backoff;
+use orana_kernel::paging::MAX_LISTED;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, Zxid, drain};
@@ -22,7 +23,6 @@ use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
 use super::progress::{DrainTimes, list_revisions};
 use crate::Operations;
-use crate::traffic::rules::MAX_LISTED;
 
 /// The pause between two reports.
 const INTERVAL: Duration = Duration::from_millis(200);

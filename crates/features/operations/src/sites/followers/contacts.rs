@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use orana_api::site_drains::{DrainReport, FollowerDrain, FollowerDrainState};
 use orana_core::Timestamp;
+use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberQuery, QueryEncoding};
 use serde::{Deserialize, Serialize};
 
+use super::AwaitedDrain;
 use super::record::FollowerRecord;
-use crate::deployments::DrainRecord;
 use crate::sites::printable;
-use crate::traffic::rules::dry_run::MAX_LISTED;
 
 /// A follower that has an open drain reports several times in each second.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -115,7 +115,7 @@ impl FollowerContacts {
 /// How far a drain is at a follower. `heard` has the answers of all members.
 pub(crate) fn evaluate(
     follower: &FollowerRecord,
-    drain: &DrainRecord,
+    drain: &AwaitedDrain,
     heard: &[HeardFollower],
     now: Timestamp,
 ) -> FollowerDrain {
@@ -128,7 +128,7 @@ pub(crate) fn evaluate(
     let report = best.map(|(report, _)| report);
     // Either the follower has read the list without the instance by then, or its copies have expired. Its consumers
     // that poll need about as long to notice that as to apply a list.
-    let waits_until = drain.at + MAX_TRANSIT_TIME + follower.keep + drain.apply_time();
+    let waits_until = drain.at + MAX_TRANSIT_TIME + follower.keep + drain.apply_time;
     let state = if report.is_some_and(|report| report.is_unverified) {
         FollowerDrainState::Unverified
     } else if report.is_some_and(|report| report.is_notified) {
@@ -201,7 +201,7 @@ mod tests {
                 member.note(&west(account), vec![report(DRAIN, is_notified)], &[DRAIN].into(), at);
                 heard.extend(member.heard(Some(DRAIN), now));
             }
-            let evaluated = evaluate(&west("own"), &DrainRecord::default(), &heard, now);
+            let evaluated = evaluate(&west("own"), &AwaitedDrain::default(), &heard, now);
             assert_eq!(evaluated.state, expected, "{reports:?} at {now}");
         }
     }

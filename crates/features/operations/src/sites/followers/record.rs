@@ -9,7 +9,7 @@ use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
-use crate::deployments::DrainRecord;
+use super::AwaitedDrain;
 use crate::sites::settings::MAX_KEEP;
 
 /// A follower that goes on asking gets its record written again after this time.
@@ -31,7 +31,7 @@ impl Record for FollowerSettings {
 
 /// A site that links to this one.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct FollowerRecord {
+pub struct FollowerRecord {
     pub(crate) site: String,
     /// Empty for an anonymous follower.
     pub(crate) account: String,
@@ -89,8 +89,8 @@ impl FollowerRecord {
 
     /// Whether the follower can have a copy of a drained instance. A drain waits for no other follower, so an account
     /// cannot delay the drains outside its scopes by claiming to be a site.
-    pub(crate) fn may_hold_copies(&self, drain: &DrainRecord) -> bool {
-        let mut directories = drain.awaited_directories();
+    pub(crate) fn may_hold_copies(&self, drain: &AwaitedDrain) -> bool {
+        let mut directories = drain.directories.iter();
         directories.any(|directory| {
             let mut scopes = self.scopes.iter();
             scopes.any(|scopes| scopes.permit_reading(&directory.namespace, &directory.path))
@@ -143,12 +143,12 @@ mod tests {
 
     #[test]
     fn a_drain_waits_only_for_followers_that_can_read_one_of_its_services() {
-        let drain = DrainRecord {
+        let drain = AwaitedDrain {
             directories: vec![
                 ServiceDirectory::public("/services/shop"),
                 ServiceDirectory::public("/services/cart"),
             ],
-            ..DrainRecord::default()
+            ..AwaitedDrain::default()
         };
         let parse = |binding: &str| {
             let texts: Vec<String> = binding.split_whitespace().map(str::to_owned).collect();

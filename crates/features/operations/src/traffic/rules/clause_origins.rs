@@ -7,10 +7,10 @@ use orana_api::services::BlockingRule;
 use orana_catalog::{ConfigId, history};
 use orana_core::NamespaceId;
 use orana_kernel::audit::unless_empty;
+use orana_kernel::paging::MAX_LISTED;
 use orana_state::State;
 
 use super::clauses::{self, PlacedClause};
-use super::dry_run::MAX_LISTED;
 use super::index::{ROUTING_KINDS, RuleIndex};
 use super::routed_service::RoutedService;
 use crate::configs::text_of;

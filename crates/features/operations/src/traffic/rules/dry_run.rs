@@ -9,6 +9,7 @@ use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, Unevaluat
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
 use orana_core::{Address, ServiceUrl};
+use orana_kernel::paging::MAX_LISTED;
 use orana_transport::{ApiError, ApiResult};
 
 use super::caller_effects::{CallerEffects, settings_of};
@@ -18,8 +19,6 @@ use super::tried_methods::tried_methods;
 
 /// The time that the dry runs of one request may take.
 pub(crate) const DRY_RUN_TIME: Duration = Duration::from_secs(3);
-/// The most names in an answer.
-pub(crate) const MAX_LISTED: usize = 20;
 const MAX_CONSUMERS: usize = 1_000;
 /// The name of the consumer that stands in if none is registered.
 const ANY_CONSUMER: &str = "any";

@@ -156,7 +156,7 @@ impl Operations {
         let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
             return Err(not_a_dubbo_interface());
         };
-        let sites = self.service_sites(caller, &view, &service).await?;
+        let sites = self.sites.service_sites(caller, &view, &service).await?;
         let consumer = find_consumer(&routed, request.consumer.as_deref());
         let rules = book.texts(&service.id.namespace);
         let registry = routed.registry(&rules);

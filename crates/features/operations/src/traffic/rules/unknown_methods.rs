@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use orana_api::{Message, message};
 use orana_catalog::Service;
+use orana_kernel::paging::MAX_LISTED;
 use orana_state::State;
 
 use super::clauses;
-use super::dry_run::MAX_LISTED;
 use super::index::governs;
 use crate::configs::{PlannedWrite, text_of};
 use crate::traffic::test_calls;
