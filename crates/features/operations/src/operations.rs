@@ -12,6 +12,7 @@ use orana_kernel::reuse::MAX_REUSE_TIME;
 use orana_kernel::{Blocking, Kernel, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::Supervisor;
+use orana_sites::Sites;
 
 use crate::clients::{RevisionClock, SurveyCache};
 use crate::configs::ConfigTableCache;
@@ -22,7 +23,6 @@ use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::server_problems::ProblemStarts;
-use crate::sites::Sites;
 use crate::traffic::rules::RuleCache;
 use crate::traffic::{RateCache, SeriesStore};
 

@@ -7,12 +7,12 @@ use base64::prelude::BASE64_STANDARD;
 use http::{Request, StatusCode};
 use orana_api::webhooks::WebhookFormat;
 use orana_core::{Secret, Timestamp, percent};
+use orana_sites::printable;
 use ring::hmac;
 use serde_json::{Value, json};
 
 use super::WebhookTarget;
 use super::plan::{Notification, NotificationKind};
-use crate::sites::printable;
 
 /// WeCom accepts 2,048 bytes, and the other chats more.
 const MAX_TEXT_BYTES: usize = 2_000;

@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::site_drains::{DrainedDirectory, FollowerDrain, OpenDrain, OpenDrains, ReportDrains};
 use orana_kernel::fair_share::{Charge, truncate_fairly};
+use orana_sites::AwaitedDrain;
 use orana_state::{AccountId, ServiceDirectory, Zxid};
 use orana_transport::ApiResult;
 
 use super::{DrainRecord, drain_sequence};
 use crate::Operations;
-use crate::sites::AwaitedDrain;
 
 /// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);

@@ -14,9 +14,9 @@ use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
-use super::offer_log::{OfferChange, OfferLog};
-use super::settings::link_filter;
-use crate::sites::Sites;
+use crate::Sites;
+use crate::offer_log::{OfferChange, OfferLog};
+use crate::settings::link_filter;
 
 const MAX_WAIT: Duration = Duration::from_secs(30);
 /// A page ends with the change that fills it.
@@ -29,7 +29,7 @@ const REST_FACTOR: u32 = 4;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The log, while there are followers.
-pub(super) struct SiteOffer {
+pub(crate) struct SiteOffer {
     log: OfferLog,
     /// The generation of the catalog that the log contains.
     generation: Option<u64>,
@@ -256,7 +256,7 @@ impl Sites {
     }
 
     /// Frees the memory of a log that no follower reads.
-    pub(super) fn drop_idle_offer(&self) {
+    pub(crate) fn drop_idle_offer(&self) {
         if let Some(mut offer) = self.offer.try_lock() {
             offer.take_if(|offer| offer.read_at.elapsed() > IDLE_TIMEOUT);
         }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::AwaitedDrain;
 use super::record::FollowerRecord;
-use crate::sites::printable;
+use crate::printable;
 
 /// A follower that has an open drain reports several times in each second.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);

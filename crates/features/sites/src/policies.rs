@@ -19,8 +19,8 @@ use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_transport::ApiResult;
 
-use super::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
-use crate::sites::{self, Sites};
+use crate::reasons::{LocalAbsence, explain_detour, explain_selection, shows_remote};
+use crate::{Sites, is_copied};
 
 /// The number of interfaces that the reasons of one application name.
 const MAX_DETOURS: usize = 5;
@@ -88,7 +88,7 @@ fn count_remote(view: &View, service: &Service, link: &SiteLink) -> RemoteInstan
     RemoteInstances {
         site: link.name.clone(),
         link: link.state,
-        is_excluded: !sites::is_copied(link, id.directory()),
+        is_excluded: !is_copied(link, id.directory()),
         instances: copied.len(),
         shown: copied.intersection(&listed).count(),
         age_ms: link.age_ms.filter(|_| link.state != LinkState::Following),
@@ -183,7 +183,7 @@ impl Sites {
         })
     }
 
-    pub(crate) async fn service_sites(
+    pub async fn service_sites(
         self: &Arc<Self>,
         caller: &Caller,
         view: &View,

@@ -16,56 +16,56 @@ const MAX_COPIES_OF_COMMAND: usize = 256;
 
 /// Plans the writes for one link.
 #[derive(Clone)]
-pub(super) struct CopyPlanner {
-    pub(super) site: String,
-    pub(super) lease: LeaseId,
-    pub(super) filter: AccessScopes,
-    pub(super) max_instances: usize,
-    pub(super) hasher: RandomState,
+pub(crate) struct CopyPlanner {
+    pub(crate) site: String,
+    pub(crate) lease: LeaseId,
+    pub(crate) filter: AccessScopes,
+    pub(crate) max_instances: usize,
+    pub(crate) hasher: RandomState,
 }
 
 /// A summary of a set of copies, which is cheap to compare.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct CopyTally {
-    pub(super) count: usize,
+pub(crate) struct CopyTally {
+    pub(crate) count: usize,
     checksum: u64,
 }
 
 /// One command, with its effect on the copies.
-pub(super) struct PlannedWrite {
-    pub(super) write: CopyWrite,
+pub(crate) struct PlannedWrite {
+    pub(crate) write: CopyWrite,
     /// The keys of the copies that it writes or removes.
-    pub(super) keys: Vec<u64>,
-    pub(super) added: CopyTally,
-    pub(super) dropped: CopyTally,
+    pub(crate) keys: Vec<u64>,
+    pub(crate) added: CopyTally,
+    pub(crate) dropped: CopyTally,
 }
 
 /// The mappings and metadata that Dubbo 3 needs before it can use an application's instances.
-pub(super) struct ApplicationDescription {
-    pub(super) directory: ServiceDirectory,
-    pub(super) interfaces: Vec<String>,
-    pub(super) documents: BTreeMap<String, String>,
+pub(crate) struct ApplicationDescription {
+    pub(crate) directory: ServiceDirectory,
+    pub(crate) interfaces: Vec<String>,
+    pub(crate) documents: BTreeMap<String, String>,
 }
 
 /// What a link has not copied.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SkippedCopies {
+pub(crate) struct SkippedCopies {
     /// The number of instances.
-    pub(super) count: usize,
-    pub(super) reason: Option<String>,
+    pub(crate) count: usize,
+    pub(crate) reason: Option<String>,
     /// Whether the other site offers more than this site's limits allow.
-    pub(super) is_over_limit: bool,
+    pub(crate) is_over_limit: bool,
 }
 
 /// The plan for one page.
 #[derive(Default)]
-pub(super) struct CopyPlan {
-    pub(super) descriptions: Vec<ApplicationDescription>,
+pub(crate) struct CopyPlan {
+    pub(crate) descriptions: Vec<ApplicationDescription>,
     /// In each directory, the new copies come before the removals.
-    pub(super) writes: Vec<PlannedWrite>,
+    pub(crate) writes: Vec<PlannedWrite>,
     /// The keys of the copies that are already up to date.
-    pub(super) unchanged: Vec<u64>,
-    pub(super) shortfall: SkippedCopies,
+    pub(crate) unchanged: Vec<u64>,
+    pub(crate) shortfall: SkippedCopies,
 }
 
 /// The desired and the stored version of one copy.
@@ -76,19 +76,19 @@ struct CopyChange {
 }
 
 impl CopyTally {
-    pub(super) fn add(&mut self, other: CopyTally) {
+    pub(crate) fn add(&mut self, other: CopyTally) {
         self.count += other.count;
         self.checksum ^= other.checksum;
     }
 
-    pub(super) fn subtract(&mut self, other: CopyTally) {
+    pub(crate) fn subtract(&mut self, other: CopyTally) {
         self.count = self.count.saturating_sub(other.count);
         self.checksum ^= other.checksum;
     }
 }
 
 impl SkippedCopies {
-    pub(super) fn new(count: usize, reason: String) -> SkippedCopies {
+    pub(crate) fn new(count: usize, reason: String) -> SkippedCopies {
         SkippedCopies {
             count,
             reason: Some(reason),
@@ -96,7 +96,7 @@ impl SkippedCopies {
         }
     }
 
-    pub(super) fn over_limit(count: usize, reason: String) -> SkippedCopies {
+    pub(crate) fn over_limit(count: usize, reason: String) -> SkippedCopies {
         SkippedCopies {
             is_over_limit: true,
             ..SkippedCopies::new(count, reason)
@@ -104,7 +104,7 @@ impl SkippedCopies {
     }
 
     /// Keeps the first reason, unless the other one is a limit.
-    pub(super) fn add(&mut self, other: SkippedCopies) {
+    pub(crate) fn add(&mut self, other: SkippedCopies) {
         self.count = self.count.saturating_add(other.count);
         if self.reason.is_none() || (other.is_over_limit && !self.is_over_limit) {
             self.reason = other.reason;
@@ -114,13 +114,13 @@ impl SkippedCopies {
 }
 
 /// Formats a directory for an error message.
-pub(super) fn location(directory: &ServiceDirectory) -> String {
+pub(crate) fn location(directory: &ServiceDirectory) -> String {
     format!("`{}` in the namespace `{}`", directory.path, directory.namespace)
 }
 
 impl CopyPlanner {
     /// Counts the copies that the state has.
-    pub(super) fn tally(&self, state: &State) -> CopyTally {
+    pub(crate) fn tally(&self, state: &State) -> CopyTally {
         let mut tally = CopyTally::default();
         for directory in state.directories_with_site_copies() {
             for copy in self.stored(state, &directory) {
@@ -134,7 +134,7 @@ impl CopyPlanner {
     ///
     /// # Errors
     /// If the page as a whole is invalid.
-    pub(super) fn plan_page(
+    pub(crate) fn plan_page(
         &self,
         state: &State,
         directories: Vec<OfferedDirectory>,
@@ -174,7 +174,7 @@ impl CopyPlanner {
     }
 
     /// Plans the removal of the copies whose keys a complete read of the offer has not confirmed.
-    pub(super) fn plan_sweep(&self, state: &State, confirmed: &HashSet<u64>) -> CopyPlan {
+    pub(crate) fn plan_sweep(&self, state: &State, confirmed: &HashSet<u64>) -> CopyPlan {
         let mut plan = CopyPlan::default();
         for directory in state.directories_with_site_copies() {
             let mut changes = BTreeMap::new();

@@ -9,7 +9,7 @@ use orana_state::{Command, CommandAction, CommandEffect, LeaseId, RecordWrite, S
 use orana_transport::{ApiError, ApiResult};
 
 /// Renews the lease of a link, or grants one. Its period is the time for which the copies stay.
-pub(super) async fn renew_link_lease(system: &SystemCaller, link: &LinkRecord) -> ApiResult<LeaseId> {
+pub(crate) async fn renew_link_lease(system: &SystemCaller, link: &LinkRecord) -> ApiResult<LeaseId> {
     let period_ms = u32::try_from(link.keep.as_millis()).unwrap_or(u32::MAX);
     let stored = system.member().read(|state| {
         let lease = LinkRecord::lease(state, &link.name)?;
@@ -53,7 +53,7 @@ async fn grant_link_lease(system: &SystemCaller, link: &LinkRecord, period_ms: u
 
 /// Stores the time of the last answer of a site, or forgets it. A new leader gives each lease its full period,
 /// but reads this.
-pub(super) async fn store_silence(system: &SystemCaller, name: &str, since: Option<Timestamp>) -> ApiResult<()> {
+pub(crate) async fn store_silence(system: &SystemCaller, name: &str, since: Option<Timestamp>) -> ApiResult<()> {
     if system
         .member()
         .read(|state| LinkRecord::unresponsive_since(state, name))
@@ -65,7 +65,7 @@ pub(super) async fn store_silence(system: &SystemCaller, name: &str, since: Opti
 }
 
 /// Removes all copies of a site.
-pub(super) async fn end_link_lease(system: &SystemCaller, name: &str) -> ApiResult<()> {
+pub(crate) async fn end_link_lease(system: &SystemCaller, name: &str) -> ApiResult<()> {
     if let Some(lease) = system.member().read(|state| LinkRecord::lease(state, name)) {
         // A rejection means that it has expired.
         system
@@ -87,7 +87,7 @@ async fn write_link_record(system: &SystemCaller, write: RecordWrite) -> ApiResu
 }
 
 /// The commands that delete the copies and records that a removed link has left behind.
-pub(super) fn cleanup(state: &State, name: &str) -> Vec<CommandAction> {
+pub(crate) fn cleanup(state: &State, name: &str) -> Vec<CommandAction> {
     let mut actions = Vec::new();
     if let Some(lease) = LinkRecord::lease(state, name) {
         actions.push(CommandAction::Revoke(lease));

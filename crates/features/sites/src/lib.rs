@@ -6,6 +6,8 @@
 //!  catalog ─▶ offer_log.rs ─▶ offer.rs ─▶ connection.rs ─▶ follower.rs ─▶ copy_plan.rs ─▶ copier.rs ─▶ state
 //! ```
 
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
 mod connection;
 mod copier;
 mod copy_plan;
@@ -45,9 +47,10 @@ use self::follower::LinkStatus;
 use self::offer::SiteOffer;
 use self::supervisor::RunningLink;
 
-pub(crate) use self::connection::printable;
-pub use self::followers::FollowerRecord;
-pub(crate) use self::followers::{AwaitedDrain, FollowerContacts, FollowersQuery};
+pub use self::connection::printable;
+pub use self::follower::{AppliedRevision, LinkProgress};
+pub use self::followers::{AwaitedDrain, FollowerRecord};
+pub(crate) use self::followers::{FollowerContacts, FollowersQuery};
 pub(crate) use self::supervisor::LinkStatusQuery;
 
 /// How often the followers that have stopped asking are looked for.
@@ -286,7 +289,7 @@ impl Sites {
     }
 
     /// All links with the states that the leader knows, sorted by name.
-    pub(crate) async fn describe_links(self: &Arc<Self>) -> ApiResult<Vec<SiteLink>> {
+    pub async fn describe_links(self: &Arc<Self>) -> ApiResult<Vec<SiteLink>> {
         if LinkRecord::names(&self.link_state()).is_empty() {
             return Ok(Vec::new());
         }
@@ -317,7 +320,7 @@ impl Sites {
     }
 
     /// One problem for each link that is down. A site without a leader has a problem of its own.
-    pub(crate) async fn link_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
+    pub async fn link_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
         // The only error is that the server stops.
         let mut links = self.describe_links().await.unwrap_or_default();
         links.retain(|link| matches!(link.state, LinkState::NoResponse | LinkState::Rejected));

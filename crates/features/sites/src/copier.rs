@@ -14,11 +14,11 @@ use orana_state::audit::AuditNote;
 use orana_state::site::SitePolicy;
 use orana_state::{AccountId, Command, CommandAction, LeaseId, RejectionReason, ServiceDirectory, State};
 
-use super::connection::LinkFailure;
-use super::copy_plan::{
+use crate::connection::LinkFailure;
+use crate::copy_plan::{
     ApplicationDescription, CopyPlan, CopyPlanner, CopyTally, PlannedWrite, SkippedCopies, location,
 };
-use super::settings::link_filter;
+use crate::settings::link_filter;
 
 /// Local applications can add themselves to a mapping at the same time.
 const MAX_DESCRIPTION_ATTEMPTS: usize = 16;
@@ -28,7 +28,7 @@ const SHARE_PERCENT: u64 = 5;
 
 /// One pass over the offer of a site: all its instances, and then their changes. After an error, the state may differ
 /// from the count, so the follower starts a new pass.
-pub(super) struct SiteCopier {
+pub(crate) struct SiteCopier {
     system: SystemCaller,
     planner: Arc<CopyPlanner>,
     /// The first remote account that was named for each directory. It pays for all copies there, so that it is also credited
@@ -39,12 +39,12 @@ pub(super) struct SiteCopier {
     confirmed: Option<HashSet<u64>>,
     /// The services whose policy `local` has kept a mapping or a document from being written.
     kept_local: BTreeSet<ServiceId>,
-    pub(super) shortfall: SkippedCopies,
+    pub(crate) shortfall: SkippedCopies,
 }
 
 impl SiteCopier {
     /// The next page must be the first one of the offer.
-    pub(super) async fn start(
+    pub(crate) async fn start(
         system: &SystemCaller,
         link: &LinkRecord,
         lease: LeaseId,
@@ -68,23 +68,23 @@ impl SiteCopier {
         Ok(copier)
     }
 
-    pub(super) fn lease(&self) -> LeaseId {
+    pub(crate) fn lease(&self) -> LeaseId {
         self.planner.lease
     }
 
     /// Whether the state has the copies that this pass has written. A command of an earlier leader can arrive late.
-    pub(super) async fn matches_state(&self) -> Result<bool, LinkFailure> {
+    pub(crate) async fn matches_state(&self) -> Result<bool, LinkFailure> {
         Ok(self.with_state(|planner, state| planner.tally(state)).await? == self.tally)
     }
 
     /// Whether each policy still holds for which this pass has left something out.
-    pub(super) fn matches_policies(&self, state: &State) -> bool {
+    pub(crate) fn matches_policies(&self, state: &State) -> bool {
         let is_local = |service: &ServiceId| state.site_policy(service.directory(), service.key()) == SitePolicy::Local;
         self.kept_local.iter().all(is_local)
     }
 
     /// Writes one page. `has_more` tells whether another one is ready.
-    pub(super) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
+    pub(crate) async fn copy(&mut self, directories: Vec<OfferedDirectory>, has_more: bool) -> Result<(), LinkFailure> {
         if !directories.is_empty() {
             let count = self.tally.count;
             let share = self.system.member().state_usage().max_bytes / 100 * SHARE_PERCENT;

@@ -6,7 +6,7 @@ use orana_access::Role::{Operator, Reader, Viewer};
 use orana_transport::routing::RouteAccess::{AdminOrServerUser, RoleButNoGuest, RoleEverywhere};
 use orana_transport::routing::{Routes, route};
 
-use crate::sites::Sites;
+use crate::Sites;
 
 impl Sites {
     /// The routes of this feature.

@@ -21,8 +21,8 @@ use orana_state::audit::AuditNote;
 use orana_state::{CommandAction, RecordWrite, ServiceDirectory, Zxid};
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use super::settings::MAX_KEEP;
-use crate::sites::Sites;
+use crate::Sites;
+use crate::settings::MAX_KEEP;
 
 pub(crate) use contacts::{FollowerContacts, FollowersQuery, evaluate};
 pub use record::FollowerRecord;

@@ -17,15 +17,15 @@ const MAX_CURSOR_BYTES: usize = 256;
 
 /// Why a link does not follow.
 #[derive(Clone, Debug)]
-pub(super) struct LinkFailure {
-    pub(super) state: LinkState,
-    pub(super) reason: String,
+pub(crate) struct LinkFailure {
+    pub(crate) state: LinkState,
+    pub(crate) reason: String,
     /// Whether the request got no answer at all.
     is_silence: bool,
 }
 
 /// The clients for the addresses of one other site.
-pub(super) struct SiteConnection {
+pub(crate) struct SiteConnection {
     own_site: String,
     site: String,
     /// Each with its address.
@@ -34,12 +34,12 @@ pub(super) struct SiteConnection {
 }
 
 /// A text that may quote the other site, as one short line.
-pub(crate) fn printable(text: &impl ToString) -> String {
+pub fn printable(text: &impl ToString) -> String {
     shorten(text).replace(char::is_control, " ")
 }
 
 impl LinkFailure {
-    pub(super) fn new(state: LinkState, reason: impl ToString) -> LinkFailure {
+    pub(crate) fn new(state: LinkState, reason: impl ToString) -> LinkFailure {
         let reason = printable(&reason);
         LinkFailure {
             state,
@@ -48,18 +48,18 @@ impl LinkFailure {
         }
     }
 
-    pub(super) fn rejected(reason: impl ToString) -> LinkFailure {
+    pub(crate) fn rejected(reason: impl ToString) -> LinkFailure {
         LinkFailure::new(LinkState::Rejected, reason)
     }
 
     /// This site cannot write the copies.
-    pub(super) fn local(error: impl ToString) -> LinkFailure {
+    pub(crate) fn local(error: impl ToString) -> LinkFailure {
         let reason = format!("this site cannot write the copies: {}", error.to_string());
         LinkFailure::new(LinkState::Connecting, reason)
     }
 
     /// The failure that tells the operator more. A member that answers knows why its site cannot.
-    pub(super) fn or_earlier(self, earlier: Option<LinkFailure>) -> LinkFailure {
+    pub(crate) fn or_earlier(self, earlier: Option<LinkFailure>) -> LinkFailure {
         match earlier {
             Some(earlier) if self.is_silence && !earlier.is_silence => earlier,
             _ => self,
@@ -103,7 +103,7 @@ impl LinkFailure {
 
 impl SiteConnection {
     /// Opens no connection yet. The error says which setting of the link cannot be used.
-    pub(super) fn new(own_site: &str, link: &LinkRecord) -> Result<SiteConnection, String> {
+    pub(crate) fn new(own_site: &str, link: &LinkRecord) -> Result<SiteConnection, String> {
         let tls = match &link.ca {
             Some(pem) => Some(TlsClient::with_ca_certificates(pem)),
             None if link.urls.iter().any(|url| url.starts_with("https:")) => {
@@ -143,12 +143,12 @@ impl SiteConnection {
     }
 
     /// The client of an address. The numbers wrap around.
-    pub(super) fn client(&self, address: usize) -> &ApiClient {
+    pub(crate) fn client(&self, address: usize) -> &ApiClient {
         &self.clients[address % self.clients.len()].1
     }
 
     /// Asks one address for the page after `cursor`.
-    pub(super) async fn read(
+    pub(crate) async fn read(
         &self,
         address: usize,
         cursor: Option<String>,
@@ -185,7 +185,7 @@ impl SiteConnection {
     }
 
     /// Tries an address. No member knows the empty cursor, so the answer has no instances.
-    pub(super) async fn probe(&self, address: usize) -> Result<OfferPage, LinkFailure> {
+    pub(crate) async fn probe(&self, address: usize) -> Result<OfferPage, LinkFailure> {
         self.read(address, Some(String::new()), Duration::ZERO).await
     }
 }

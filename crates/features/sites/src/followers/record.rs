@@ -10,7 +10,7 @@ use orana_state::{Area, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
 use super::AwaitedDrain;
-use crate::sites::settings::MAX_KEEP;
+use crate::settings::MAX_KEEP;
 
 /// A follower that goes on asking gets its record written again after this time.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(5);

@@ -15,14 +15,14 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-use super::connection::SiteConnection;
-use super::follower::{LinkProgress, LinkStatus, SiteFollower};
-use super::link_lease::cleanup;
-use crate::sites::Sites;
+use crate::Sites;
+use crate::connection::SiteConnection;
+use crate::follower::{LinkProgress, LinkStatus, SiteFollower};
+use crate::link_lease::cleanup;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) struct RunningLink {
+pub(crate) struct RunningLink {
     /// The version of its record.
     version: Zxid,
     progress: watch::Receiver<LinkProgress>,
@@ -51,7 +51,7 @@ impl Drop for RunningLink {
 impl Sites {
     /// The links that this member follows as the leader, by name. A channel closes when its link is changed or
     /// removed, or when another member leads.
-    pub(crate) fn progress(&self) -> BTreeMap<String, watch::Receiver<LinkProgress>> {
+    pub fn progress(&self) -> BTreeMap<String, watch::Receiver<LinkProgress>> {
         let running = self.running.lock();
         let channels = running.iter().map(|(name, link)| (name.clone(), link.progress.clone()));
         channels.collect()

@@ -20,7 +20,7 @@ const MAX_URL_BYTES: usize = 512;
 const MAX_CA_BYTES: usize = 512 << 10;
 
 /// The places that a link copies. Both sites apply it.
-pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> ApiResult<AccessScopes> {
+pub(crate) fn link_filter(namespaces: &[String], services: &[String]) -> ApiResult<AccessScopes> {
     let of_namespaces = namespaces.iter().map(|name| format!("namespace:{name}"));
     let of_services = services.iter().map(|pattern| format!("service:{pattern}"));
     let scopes: Vec<String> = of_namespaces.chain(of_services).collect();
@@ -28,7 +28,7 @@ pub(super) fn link_filter(namespaces: &[String], services: &[String]) -> ApiResu
 }
 
 /// The link that a request describes. `own_site` is the name of this site.
-pub(super) fn check_link(own_site: Option<&str>, request: &AddSite) -> ApiResult<LinkRecord> {
+pub(crate) fn check_link(own_site: Option<&str>, request: &AddSite) -> ApiResult<LinkRecord> {
     if !is_site_name(&request.name) {
         return Err(ApiError::field("name", format!("expected {SITE_NAME_RULE}")));
     }

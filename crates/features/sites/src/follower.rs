@@ -14,9 +14,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::connection::{LinkFailure, SiteConnection, printable};
-use super::copier::SiteCopier;
-use super::link_lease::{end_link_lease, renew_link_lease, store_silence};
+use crate::connection::{LinkFailure, SiteConnection, printable};
+use crate::copier::SiteCopier;
+use crate::link_lease::{end_link_lease, renew_link_lease, store_silence};
 
 /// The timeout of the long poll.
 const MAX_WAIT: Duration = Duration::from_secs(2);
@@ -36,35 +36,35 @@ const VERIFY_INTERVAL: Duration = Duration::from_secs(60);
 /// What the leader knows about a link. Other members ask for it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct LinkStatus {
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The version of the record of the link.
-    pub(super) version: i64,
-    pub(super) state: LinkState,
-    pub(super) lag_ms: Option<u64>,
-    pub(super) responded_at: Option<Timestamp>,
-    pub(super) copies_end_at: Option<Timestamp>,
-    pub(super) revision: Option<i64>,
-    pub(super) skipped: usize,
-    pub(super) error: Option<String>,
+    pub(crate) version: i64,
+    pub(crate) state: LinkState,
+    pub(crate) lag_ms: Option<u64>,
+    pub(crate) responded_at: Option<Timestamp>,
+    pub(crate) copies_end_at: Option<Timestamp>,
+    pub(crate) revision: Option<i64>,
+    pub(crate) skipped: usize,
+    pub(crate) error: Option<String>,
 }
 
 /// How up to date a link's copies are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct AppliedRevision {
+pub struct AppliedRevision {
     /// The copies contain all commands of the other site up to this one.
-    pub(crate) remote: i64,
+    pub remote: i64,
     /// The local zxid by which the copies had reached `remote`.
-    pub(crate) local: Zxid,
+    pub local: Zxid,
 }
 
 /// What a follower publishes after each round.
 #[derive(Clone, Default)]
-pub(crate) struct LinkProgress {
-    pub(super) status: LinkStatus,
+pub struct LinkProgress {
+    pub(crate) status: LinkStatus,
     /// A client with the link's key, for the address that responded last. `None` before the first response.
-    pub(crate) client: Option<ApiClient>,
+    pub client: Option<ApiClient>,
     /// `None` until the first copy is complete.
-    pub(crate) applied: Option<AppliedRevision>,
+    pub applied: Option<AppliedRevision>,
 }
 
 /// Where the follower is in the offer.
@@ -78,7 +78,7 @@ struct OfferPass {
     ends_at: Option<Instant>,
 }
 
-pub(super) struct SiteFollower {
+pub(crate) struct SiteFollower {
     system: SystemCaller,
     link: LinkRecord,
     connection: SiteConnection,
@@ -92,7 +92,7 @@ pub(super) struct SiteFollower {
 }
 
 impl SiteFollower {
-    pub(super) fn new(
+    pub(crate) fn new(
         system: SystemCaller,
         link: LinkRecord,
         connection: SiteConnection,
@@ -111,7 +111,7 @@ impl SiteFollower {
     }
 
     /// Runs until it is dropped.
-    pub(super) async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         // A new leader may not have applied the copies of the previous one yet.
         while self.system.member().catch_up().await.is_err() {
             sleep(MIN_RETRY_DELAY).await;

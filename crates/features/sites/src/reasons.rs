@@ -10,7 +10,7 @@ use orana_core::Timestamp;
 
 /// Why a local instance does not keep the calls at its site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum LocalAbsence {
+pub(crate) enum LocalAbsence {
     Drained,
     Disabled,
     Unhealthy,
@@ -21,7 +21,7 @@ pub(super) enum LocalAbsence {
 
 impl LocalAbsence {
     /// `None` if the instance serves.
-    pub(super) fn of(instance: &Instance) -> Option<LocalAbsence> {
+    pub(crate) fn of(instance: &Instance) -> Option<LocalAbsence> {
         if instance.serves_locally() {
             return None;
         }
@@ -66,7 +66,7 @@ impl LocalAbsence {
 }
 
 /// The answer first, then its evidence. `absences` has one item for each local instance that does not serve.
-pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<LocalAbsence>) -> Vec<Message> {
+pub(crate) fn explain_selection(selection: &SiteSelection, mut absences: Vec<LocalAbsence>) -> Vec<Message> {
     if selection.sites.is_empty() {
         return Vec::new();
     }
@@ -89,13 +89,13 @@ pub(super) fn explain_selection(selection: &SiteSelection, mut absences: Vec<Loc
 }
 
 /// Whether clients get an instance of another site in this list.
-pub(super) fn shows_remote(selection: &SiteSelection) -> bool {
+pub(crate) fn shows_remote(selection: &SiteSelection) -> bool {
     selection.sites.iter().any(|remote| remote.shown > 0)
 }
 
 /// Says that the calls of an interface leave through the lists of its `applications`; `None` if those have no
 /// instance of another site.
-pub(super) fn explain_detour(interface: &str, applications: &[SiteSelection]) -> Option<Message> {
+pub(crate) fn explain_detour(interface: &str, applications: &[SiteSelection]) -> Option<Message> {
     let mut names = Vec::new();
     let mut sites = BTreeSet::new();
     for application in applications.iter().filter(|application| shows_remote(application)) {

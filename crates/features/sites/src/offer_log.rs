@@ -18,7 +18,7 @@ const MAX_REMOVALS: usize = 20_000;
 
 /// The changes of the offered instances.
 #[derive(Default)]
-pub(super) struct OfferLog {
+pub(crate) struct OfferLog {
     /// Randomly keyed, so that cursors from another log are recognized.
     hasher: RandomState,
     changes: BTreeMap<u64, OfferChange>,
@@ -36,10 +36,10 @@ pub(super) struct OfferLog {
 }
 
 /// An instance that was added to the offer, changed or removed.
-pub(super) struct OfferChange {
-    pub(super) directory: ServiceDirectory,
-    pub(super) entry: OfferedEntry,
-    pub(super) is_removal: bool,
+pub(crate) struct OfferChange {
+    pub(crate) directory: ServiceDirectory,
+    pub(crate) entry: OfferedEntry,
+    pub(crate) is_removal: bool,
     /// The revision of a Dubbo 3 instance whose metadata document was missing. Documents are only sent along with
     /// instances, so the instance is offered again when its document arrives.
     undocumented: Option<String>,
@@ -58,12 +58,12 @@ struct DirectoryRecord {
 
 /// How far a follower has read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct OfferCursor {
+pub(crate) struct OfferCursor {
     /// A hash that identifies the log and the part of it that the follower sees.
     view: u64,
     /// The end of the log when the follower started reading. Earlier removals do not concern the follower.
     began: u64,
-    pub(super) position: u64,
+    pub(crate) position: u64,
 }
 
 impl fmt::Display for OfferCursor {
@@ -82,7 +82,7 @@ fn revision_of(entry: &OfferedEntry) -> Option<String> {
 
 impl OfferLog {
     /// The cursor before all instances. `view` is everything that decides which of them the follower sees.
-    pub(super) fn begin(&self, view: impl Hash) -> OfferCursor {
+    pub(crate) fn begin(&self, view: impl Hash) -> OfferCursor {
         OfferCursor {
             view: self.hasher.hash_one(view),
             began: self.end,
@@ -91,7 +91,7 @@ impl OfferLog {
     }
 
     /// `None` if the follower must start again.
-    pub(super) fn resume(&self, view: impl Hash, text: &str) -> Option<OfferCursor> {
+    pub(crate) fn resume(&self, view: impl Hash, text: &str) -> Option<OfferCursor> {
         let mut numbers = text.split('-').map(str::parse::<u64>);
         let cursor = OfferCursor {
             view: numbers.next()?.ok()?,
@@ -103,7 +103,7 @@ impl OfferLog {
     }
 
     /// The changes that the follower lacks, each with its position.
-    pub(super) fn after(&self, cursor: OfferCursor) -> impl Iterator<Item = (u64, &OfferChange)> {
+    pub(crate) fn after(&self, cursor: OfferCursor) -> impl Iterator<Item = (u64, &OfferChange)> {
         let later = self.changes.range(cursor.position + 1..);
         later.filter_map(move |(position, change)| {
             let is_void = change.is_removal && (*position <= cursor.began || self.has_returned(change));
@@ -121,24 +121,24 @@ impl OfferLog {
     }
 
     /// The position of the latest change.
-    pub(super) fn end(&self) -> u64 {
+    pub(crate) fn end(&self) -> u64 {
         self.end
     }
 
     /// The interfaces that are mapped to the Dubbo 3 application in a directory.
-    pub(super) fn interfaces(&self, directory: &ServiceDirectory) -> &[String] {
+    pub(crate) fn interfaces(&self, directory: &ServiceDirectory) -> &[String] {
         self.directories.get(directory).map_or(&[], |record| &record.interfaces)
     }
 
     /// The instances that cannot be offered, in the directories that a follower sees.
-    pub(super) fn skipped(&self, is_visible: impl Fn(&ServiceDirectory) -> bool) -> usize {
+    pub(crate) fn skipped(&self, is_visible: impl Fn(&ServiceDirectory) -> bool) -> usize {
         let all = self.directories.iter();
         let counted = all.filter(|(directory, record)| record.skipped > 0 && is_visible(directory));
         counted.map(|(_, record)| record.skipped).sum()
     }
 
     /// Appends what has changed. `listings` are all that exist, and `state` is not older than they are.
-    pub(super) fn update(&mut self, state: &State, listings: &[Arc<Listing>]) {
+    pub(crate) fn update(&mut self, state: &State, listings: &[Arc<Listing>]) {
         let has_new_mappings = self.update_mappings(listings);
         let mut previous = std::mem::take(&mut self.directories);
         self.directories.reserve(listings.len());
