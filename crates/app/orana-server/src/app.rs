@@ -312,7 +312,7 @@ fn accept_clients(
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
-        let service = serve_monitor(adapters.operations.clone(), monitor, &host);
+        let service = serve_monitor(adapters.traffic.clone(), adapters.system.clone(), monitor, &host);
         let service = service.map_err(|source| bound.error(source))?;
         tasks.spawn_graceful(
             "monitor-listener",

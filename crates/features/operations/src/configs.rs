@@ -24,9 +24,7 @@ pub(crate) use audit_entries::{AuditSearch, describe_change, describe_change_row
 pub(crate) use canary::open_canary_releases;
 pub(crate) use changed_lines::ChangedLines;
 pub(crate) use config_table::ConfigTableCache;
-pub(crate) use planned_change::PlannedWrite;
 pub(crate) use rollouts::stopped_rollouts;
 pub(crate) use rules::find_rules;
 pub use transfer::ConfigPreload;
 pub(crate) use undo::plan_undo;
-pub(crate) use versions::text_of;

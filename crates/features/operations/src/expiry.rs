@@ -7,7 +7,7 @@ use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_kernel::{Blocking, record_change};
+use orana_kernel::record_change;
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Command, CommandAction, RecordWrite, State, Zxid};
@@ -65,13 +65,6 @@ impl Operations {
             self.observe_drains(&drains).await;
             if !round.is_multiple_of(ROUNDS_PER_MINUTE) {
                 continue;
-            }
-            let maintained = self.blocking(move |operations| {
-                operations.statistics.maintain(now);
-                Ok(())
-            });
-            if let Err(error) = maintained.await {
-                tracing::warn!(%error, "cannot write call statistics");
             }
             if is_in_charge {
                 self.remove_old_records(now);
@@ -131,7 +124,7 @@ impl Operations {
             let view = self.catalog.unrestricted_view().await?;
             let state = view.state().clone();
             let undo = plan_undo(&view, timer.created, AuditEvent::ChangeReverted)?;
-            undo.add_to(&mut plan, &state, &[], Author::Server)?;
+            undo.add_to(&mut plan, &view)?;
             (
                 undo.event,
                 state

@@ -39,4 +39,4 @@ pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
 pub use topic_stream::{is_operator_topic, stream_topics};
-pub use traffic::serve_monitor;
+pub use traffic::{Traffic, TrafficSettings, serve_monitor};

@@ -10,8 +10,6 @@ pub(crate) struct OperationLimits {
     pub(crate) draft_saves: FairQueue,
     /// An import, export, clone or comparison holds several copies of its configs in memory.
     pub(crate) transfers: FairQueue,
-    /// Keeps many Prometheus servers that poll a large registry from using more than one thread.
-    pub(crate) target_listings: FairQueue,
     /// Describing an entry compares two versions line by line, which can take tens of megabytes.
     pub(crate) audit_reads: FairQueue,
     /// Open streams of the audit log. Further requests get a 503.
@@ -27,7 +25,6 @@ impl Default for OperationLimits {
         OperationLimits {
             draft_saves: FairQueue::new(1),
             transfers: FairQueue::new(2),
-            target_listings: FairQueue::new(1),
             audit_reads: FairQueue::new(2),
             audit_streams: StreamLimit::new(32),
             topic_streams: StreamLimit::new(500),

@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::Operations;
 use crate::metric_history::HistoryQuery;
-use crate::traffic::SeriesQuery;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LoadReport {
@@ -51,7 +50,6 @@ impl MemberQuery for LoadQuery {
 impl Operations {
     pub(crate) fn answer_members(self: &Arc<Self>) {
         let member = self.kernel.members();
-        member.answer(self, |this, query: SeriesQuery| Ok(this.statistics.query(&query)));
         member.answer(self, |this, LoadQuery| Ok(this.load()));
         member.answer(self, |this, HistoryQuery(id)| {
             Ok((this.kernel.members().own_status().member.to_string() == id).then(|| this.own_history()))

@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, ProtocolKind, Role};
 use orana_catalog::Catalog;
-use orana_core::Secret;
 use orana_kernel::reuse::MAX_REUSE_TIME;
-use orana_kernel::{Blocking, Kernel, SystemCaller};
+use orana_kernel::{Kernel, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
@@ -23,8 +22,7 @@ use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::server_problems::ProblemStarts;
-use crate::traffic::rules::RuleCache;
-use crate::traffic::{RateCache, SeriesStore};
+use crate::traffic::Traffic;
 
 /// The settings of the operations.
 pub struct OperationsConfig {
@@ -38,8 +36,6 @@ pub struct OperationsConfig {
     pub plain_apply_time: Duration,
     /// The address of the monitor service.
     pub monitor: Option<SocketAddr>,
-    /// The base URL of a Prometheus server with the metrics of Dubbo 3.
-    pub prometheus: Option<Secret>,
 }
 
 /// A port for clients, for the self-check.
@@ -63,6 +59,8 @@ pub struct Operations {
     /// TEMPORARY
     pub kernel: Arc<Kernel>,
     pub(crate) sites: Arc<Sites>,
+    /// TEMPORARY
+    pub traffic: Arc<Traffic>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -74,14 +72,11 @@ pub struct Operations {
     pub(crate) deliveries: Arc<DeliveryTracker>,
     pub(crate) surveys: SurveyCache,
     pub(crate) revision_clock: RevisionClock,
-    pub(crate) statistics: SeriesStore,
     pub(crate) drains: DrainObservations,
     pub(crate) deregistrations: Arc<Deregistrations>,
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
-    pub(crate) rules: RuleCache,
     pub(crate) config_tables: ConfigTableCache,
-    pub(crate) rates: RateCache,
     pub(crate) last_changes: Arc<LastChanges>,
     pub(crate) limits: OperationLimits,
 }
@@ -91,6 +86,7 @@ impl Operations {
     pub fn new(
         kernel: Arc<Kernel>,
         sites: Arc<Sites>,
+        traffic: Arc<Traffic>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
@@ -104,18 +100,16 @@ impl Operations {
             deliveries: Arc::default(),
             surveys: SurveyCache::default(),
             revision_clock: RevisionClock::default(),
-            statistics: SeriesStore::open(config.directory.join("monitor")),
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
-            rules: RuleCache::default(),
             config_tables: ConfigTableCache::default(),
-            rates: RateCache::default(),
             last_changes: Arc::default(),
             limits: OperationLimits::default(),
             kernel,
             sites,
+            traffic,
             catalog,
             access,
             config,
@@ -161,17 +155,5 @@ impl Operations {
         tasks.spawn_restarting("readiness-gates", self, |operations| async move {
             operations.open_gates().await;
         });
-        tasks.spawn_graceful("shutdown-flush", self.clone().flush_at_shutdown());
-    }
-
-    async fn flush_at_shutdown(self: Arc<Self>) {
-        self.kernel.stopped().await;
-        let saved = self.blocking(|operations| {
-            operations.statistics.save();
-            Ok(())
-        });
-        if let Err(error) = saved.await {
-            tracing::warn!(%error, "cannot save the call statistics; their latest entries are lost");
-        }
     }
 }

@@ -56,8 +56,6 @@ fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
             on,
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
         )
-        .add(on, route(Viewer, Operations::explain_call))
-        .add(on, route(Viewer, Operations::service_urls))
         .add(on, route(Viewer, Operations::get_traffic))
         .add(on, route(Viewer, Operations::compare_instances))
         .add(
@@ -160,7 +158,6 @@ fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
         .add(on, route(Operator, Operations::switch_rule))
         .add(on, route(RoleButNoGuest(Viewer), Operations::get_change))
         .add(on, route(Operator, Operations::undo_change))
-        .add(on, route(Operator, Operations::call_method))
         .add(
             on,
             route(RoleButNoGuest(Viewer), Operations::list_audit).rows(|list| list.entries),
@@ -169,9 +166,6 @@ fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
 
 fn monitoring(router: Routes, on: &Arc<Operations>) -> Routes {
     router
-        .add(on, route(Viewer, Operations::series))
-        .add(on, route(Viewer, Operations::list_top).rows(|list| list.rows))
-        .add(on, route(Viewer, Operations::prometheus_targets))
         .add(on, route(Viewer, Operations::cluster_health))
         .add(on, route(Viewer, Operations::metric_history))
         .add(

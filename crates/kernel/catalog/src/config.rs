@@ -41,7 +41,7 @@ pub use orana_state::config_attributes::{AttributePatch, ConfigAttributes};
 pub use patch::{ConfigPatch, NewContent};
 pub use plan::{Access, ConfigPlan, ConfigWrite, Publication, check_permissions};
 pub use site_documents::{REVISION_KEY, SiteDocumentPlan, has_document, offered_document};
-pub use stored::{CanaryRelease, Config, Release, StoredVersion};
+pub use stored::{CanaryRelease, Config, Release, StoredVersion, text_of};
 pub(crate) use watches::ConfigWatches;
 pub use watches::{ConfigSubscription, ListenerSource};
 

@@ -40,7 +40,7 @@ pub use config::{
     ConfigPatch, ConfigPlan, ConfigSubscription, ConfigWrite, HistoryEntry, ListenerSource, MAX_CONFIG_BYTES,
     NewContent, Publication, REVISION_KEY, RecordedWrite, Release, SiteDocumentPlan, StageAudience, StoredVersion,
     Version, canary_history, check_permissions, has_document, history, latest_attributes, latest_change,
-    offered_document, recorded_writes, recorded_writes_at,
+    offered_document, recorded_writes, recorded_writes_at, text_of,
 };
 pub use deregistration::{Deregistration, DeregistrationOutcome, DeregistrationTarget, Holder, NotOwner, Requester};
 pub use error::CatalogError;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::{ProblemCode, Written};
 use orana_catalog::{Author, CatalogError, Instance, NewRegistration, Service, ServiceId, SettingChange};
+use orana_core::registry::tree;
 use orana_state::setting::{HealthCheck, InstanceKey};
 use orana_state::{LeaseId, RegistrationKey, ServiceDirectory, State, Suspicion};
 use orana_transport::{ApiError, ApiResult};
@@ -35,6 +36,13 @@ impl Kernel {
     /// The time until a lease expires, if this member knows its deadline.
     pub fn lease_remaining(&self, lease: LeaseId) -> Option<Duration> {
         self.catalog.member().lease_remaining(lease, Instant::now())
+    }
+
+    /// Whether a Dubbo interface has a provider in the default namespace.
+    pub fn has_dubbo_provider(&self, interface: &str) -> bool {
+        let providers = tree::category_path(tree::DEFAULT_ROOT, interface, "providers");
+        let has_children = |state: &State| state.node(&providers).is_some_and(|node| node.child_count() > 0);
+        self.catalog.member().read(has_children)
     }
 
     /// The health check of a persistent instance.

@@ -10,10 +10,12 @@ use orana_access::{AccessControl, FairQueue, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_core::Timestamp;
-use orana_kernel::{Kernel, KernelSettings};
+use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{
+    ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic, Traffic, TrafficSettings,
+};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -37,7 +39,9 @@ pub(super) struct Adapters {
     pub(super) operations: Arc<Operations>,
     pub(super) access: Arc<AccessControl>,
     kernel: Arc<Kernel>,
+    pub(super) system: SystemCaller,
     pub(super) sites: Arc<Sites>,
+    pub(super) traffic: Arc<Traffic>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -121,15 +125,22 @@ impl Adapters {
         };
         let (kernel, system) = Kernel::start(catalog.clone(), &access, settings, tasks);
         let sites = Sites::new(kernel.clone());
+        let settings = TrafficSettings {
+            directory: config.data.join("monitor"),
+            prometheus: config.prometheus.clone(),
+        };
+        let traffic = Traffic::new(kernel.clone(), sites.clone(), settings);
         let operations = Operations::new(
             kernel.clone(),
             sites.clone(),
+            traffic.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
             Box::new(move || measured.report()),
         );
         sites.spawn_tasks(&system, tasks);
+        traffic.spawn_tasks(&system, tasks);
         operations.spawn_tasks(&system, tasks);
         let instances = InstanceApi::new(
             catalog.clone(),
@@ -147,7 +158,9 @@ impl Adapters {
             access,
             eureka,
             kernel,
+            system,
             sites,
+            traffic,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -185,6 +198,7 @@ impl Adapters {
         let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
             .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
             .mount(self.sites.routes(), Some(&check))
+            .mount(self.traffic.routes(), Some(&check))
             .mount(self.operations.routes(), Some(&check))
             .finish();
 
@@ -332,6 +346,5 @@ fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> Operatio
         dubbo_apply_time: config.drain_apply_dubbo,
         plain_apply_time: config.drain_apply_other,
         monitor: config.monitor,
-        prometheus: config.prometheus.clone(),
     }
 }

@@ -48,7 +48,13 @@ impl NacosFeatures for Bridges {
         namespace: Option<String>,
         service: Option<String>,
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
-        Box::pin(async move { Ok(self.0.nacos_prometheus_targets(caller, namespace, service).await?) })
+        Box::pin(async move {
+            Ok(self
+                .0
+                .traffic
+                .nacos_prometheus_targets(caller, namespace, service)
+                .await?)
+        })
     }
 }
 

@@ -17,7 +17,7 @@ use orana_api::configs::{
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
     Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience,
-    Version, View, describe_protocol_kind,
+    Version, View, describe_protocol_kind, text_of,
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
@@ -30,7 +30,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::editing::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::validation;
-use super::versions::{describe_current, etag, text_of};
+use super::versions::{describe_current, etag};
 use crate::Operations;
 
 const MAX_ADDRESSES: usize = 1_000;

@@ -6,11 +6,10 @@ use std::collections::HashMap;
 use orana_api::MASK;
 use orana_api::changes::ValueChange;
 use orana_api::rules::RuleChange;
-use orana_catalog::{ConfigId, CorruptRecord, Records};
+use orana_catalog::{ConfigId, CorruptRecord, Records, text_of};
 use orana_kernel::masking::mask_text;
 use orana_state::audit::AuditEntry;
 
-use super::versions::text_of;
 use crate::traffic::rules::clauses;
 
 const MAX_SHOWN_BYTES: usize = 80;

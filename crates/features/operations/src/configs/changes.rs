@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Config, ConfigId, Service, ServiceKind, View};
+use orana_catalog::{ConfigId, Service, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::Blocking;
@@ -133,7 +133,7 @@ impl RuleTemplateScope {
         let plan = plan_rule_template(request, &services, &book.texts(&self.namespace))?;
         let mut writes = Vec::new();
         for (key, text) in plan.texts {
-            let present = Config::read(&book.state, &ConfigId::of_rule(&self.namespace, &key)?)?;
+            let present = book.config(&ConfigId::of_rule(&self.namespace, &key)?)?;
             // The plan has edited a view of the rule, which is only exact for UTF-8.
             editable_text(&present.id, present.version())?;
             let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));
@@ -218,7 +218,7 @@ impl Operations {
                 });
             }
             let scope = RuleTemplateScope::find(&view, caller, &request)?;
-            let book = self.rule_index(&view).await?;
+            let book = self.traffic.rule_index(&view).await?;
             let template = request.clone();
             let mut change = self
                 .blocking(move |_| scope.plan(&book, &template, wall_time()))

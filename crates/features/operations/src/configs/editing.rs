@@ -9,7 +9,7 @@ use orana_api::configs::{
     self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
-use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View};
+use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View, text_of};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_kernel::masking::sees_config_secrets;
@@ -17,7 +17,7 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::rollouts::rollout_state;
-use super::versions::{describe_current, etag, text_of, unified_diff, visible_content};
+use super::versions::{describe_current, etag, unified_diff, visible_content};
 use super::{canary, validation};
 use crate::Operations;
 

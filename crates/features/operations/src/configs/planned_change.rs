@@ -9,8 +9,7 @@ use orana_access::{Caller, random_text};
 use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
-    Access, Audience, Author, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service,
-    Version, View,
+    Access, Audience, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version, View, text_of,
 };
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::services_in;
@@ -18,16 +17,17 @@ use orana_kernel::masking::{check_masks, sees_config_secrets};
 use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, RecordWrite, State, Zxid};
+use orana_state::{Area, RecordWrite, Zxid};
 use orana_transport::{ApiError, ApiResult};
 
 use super::key_changes::{KeyChanges, compare_keys};
 use super::validation;
-use super::versions::{content_size, etag, text_of, unified_diff};
+use super::versions::{content_size, etag, unified_diff};
 use crate::Operations;
 use crate::expiry::Timer;
 use crate::traffic::hidden_application_caution;
-use crate::traffic::rules::{DRY_RUN_TIME, RuleComparison, clauses, governs, legacy_rules, unknown_methods};
+use crate::traffic::rules::unknown_methods::warn_of_unknown_methods;
+use crate::traffic::rules::{DRY_RUN_TIME, RuleComparison, clauses, governs, legacy_rules};
 
 /// The change of one configuration. `None` stands for one that does not exist.
 #[derive(Clone, Debug, PartialEq)]
@@ -150,13 +150,7 @@ impl PlannedChange {
 
     /// Adds the writes, their copies for Dubbo 2.6 and the timers. The plan is rejected if another client
     /// writes one of the configurations in the meantime.
-    pub(crate) fn add_to(
-        &self,
-        plan: &mut ConfigPlan,
-        state: &State,
-        services: &[Arc<Service>],
-        author: Author<'_>,
-    ) -> ApiResult<()> {
+    pub(crate) fn add_to(&self, plan: &mut ConfigPlan, view: &View) -> ApiResult<()> {
         for write in &self.writes {
             let config_write = ConfigWrite {
                 id: write.id.clone(),
@@ -165,15 +159,15 @@ impl PlannedChange {
                 named: None,
                 expected: Some(write.changed),
             };
-            plan.add(state, services, author, &config_write)?;
+            view.plan_write(plan, &config_write)?;
             plan.change.writes.extend(legacy_rules::update_copies(
-                state,
+                view,
                 &write.id,
                 &text_of(write.after.as_ref()),
             ));
         }
         for write in &self.canary_writes {
-            plan.add(state, services, author, write)?;
+            view.plan_write(plan, write)?;
         }
         plan.change.records.extend(self.records.iter().cloned());
         Ok(())
@@ -263,8 +257,7 @@ impl Operations {
             .extend(self.warn_of_used_revisions(&change.writes).await?);
         change.report_canary_releases(view.state())?;
         let mut plan = ConfigPlan::default();
-        let services = Vec::from_iter(change.writes.iter().flat_map(|write| view.named_by_rule(&write.id)));
-        change.add_to(&mut plan, view.state(), &services, Author::Client(caller))?;
+        change.add_to(&mut plan, &view)?;
         let effect = self.find_effect(&view, &mut change, options).await?;
         let revision = view.state().zxid();
         drop(view);
@@ -310,7 +303,7 @@ impl Operations {
         if rules.is_empty() {
             return Ok(None);
         }
-        let book = self.rule_index(view).await?;
+        let book = self.traffic.rule_index(view).await?;
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
         let services = services_in(view, None);
         for rule in &rules {
@@ -320,9 +313,10 @@ impl Operations {
                     "providers return to their own weights, which the registry does not know while a rule sets others"
                 ));
             }
+            let (before, after) = (text_of(rule.before.as_ref()), text_of(rule.after.as_ref()));
             change
                 .warnings
-                .extend(unknown_methods::find(view.state(), &services, rule));
+                .extend(warn_of_unknown_methods(view, &services, &rule.id, &before, &after));
         }
         for service in services {
             if !rules.iter().any(|rule| governs(&rule.id, &service)) {
@@ -342,7 +336,7 @@ impl Operations {
                     None => present(data_id),
                 }
             };
-            if let Some(routed) = self.routed_with_subscribers(&book, &service).await {
+            if let Some(routed) = self.traffic.routed_with_subscribers(&book, &service).await {
                 comparison.add(&routed, &present, &planned).await?;
             }
         }

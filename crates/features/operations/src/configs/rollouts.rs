@@ -25,7 +25,7 @@ use orana_api::rollouts::{
     ChangeRollout, GetRollout, ListRollouts, Rollout, RolloutAction, RolloutDetails, RolloutList, RolloutState,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history};
+use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history, text_of};
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_state::State;
@@ -33,7 +33,7 @@ use orana_transport::{ApiError, ApiResult};
 
 use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
 use self::transition::Transition;
-use super::versions::{text_of, unified_diff};
+use super::versions::unified_diff;
 use crate::Operations;
 
 pub(super) use self::record::rollout_state;

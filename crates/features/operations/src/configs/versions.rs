@@ -11,7 +11,7 @@ use orana_api::configs::{
 };
 use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{
-    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change,
+    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change, text_of,
 };
 use orana_core::audit::AuditEvent;
 use orana_kernel::audit::unless_empty;
@@ -33,11 +33,6 @@ const MAX_CANARY_COMPARISON_BYTES: usize = 16 << 20;
 
 pub(super) fn etag(changed: Zxid) -> String {
     format!("\"{}\"", changed.0)
-}
-
-/// A view to show or analyze, never to store: see [`ContentBytes::display`]. Empty for a config that does not exist.
-pub(crate) fn text_of(version: Option<&Version>) -> Cow<'_, str> {
-    version.map(|version| version.content.display()).unwrap_or_default()
 }
 
 /// The content for a response. Empty for a config that does not exist.

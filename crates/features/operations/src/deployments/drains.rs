@@ -331,7 +331,7 @@ impl Operations {
 
     /// The services of which a consumer would have no provider, because rules exclude all others.
     async fn stranded_by_rules(self: &Arc<Self>, view: &View, forecast: &DrainForecast) -> ApiResult<Vec<String>> {
-        let book = self.rule_index(view).await?;
+        let book = self.traffic.rule_index(view).await?;
         let with_rules: Vec<_> = forecast
             .services
             .iter()

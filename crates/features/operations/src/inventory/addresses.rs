@@ -24,7 +24,9 @@ impl Operations {
                 && may_read_details(service, caller)
                 && words.occur_in(&service.id.to_string())
         });
-        let standings = self.shared_health(&self.rule_index(&view).await?, services).await?;
+        let standings = self
+            .shared_health(&self.traffic.rule_index(&view).await?, services)
+            .await?;
         let drains = self
             .drains_at(caller, &view, &address, request.namespace.as_deref())
             .await?;

@@ -193,7 +193,7 @@ impl Operations {
         request: ListApplications,
     ) -> ApiResult<ApplicationList> {
         let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_deref());
-        let rates = CallRates::read(self, GroupBy::Application).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::Application).await;
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
             let mut found = Vec::from_iter(summarize(&services));
@@ -230,7 +230,7 @@ impl Operations {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
-        let rates = CallRates::read(self, GroupBy::Host).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let name = request.name.as_str();
@@ -297,7 +297,7 @@ impl Operations {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
-        let rates = CallRates::read(self, GroupBy::CallerAndService).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::CallerAndService).await;
         Ok(ApplicationGraph {
             callers: neighbors(&standings, &request.name, Side::Provider, &rates),
             called: neighbors(&standings, &request.name, Side::Consumer, &rates),
@@ -314,7 +314,7 @@ impl Operations {
         namespace: Option<&str>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let view = self.kernel.view(caller).await?;
-        let book = self.rule_index(&view).await?;
+        let book = self.traffic.rule_index(&view).await?;
         let services = self.services_around(&view, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));

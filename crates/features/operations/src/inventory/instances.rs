@@ -144,7 +144,7 @@ impl Operations {
         let service_health = self
             .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
-        let rates = CallRates::read(self, GroupBy::Host).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -256,7 +256,7 @@ impl Operations {
             .change_setting(caller, &owner, &provider.key(), &change)
             .await?;
 
-        let rates = CallRates::read(self, GroupBy::Host).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
         let view = self.kernel.view(caller).await?;
         if let Ok(current) = find_service(&view, caller, wanted) {
             let health = self.service_health(&view, current).await?;

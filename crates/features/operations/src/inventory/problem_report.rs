@@ -173,7 +173,7 @@ impl Operations {
         namespace: Option<String>,
     ) -> ApiResult<ProblemReport> {
         let view = self.kernel.view(caller).await?;
-        let book = self.rule_index(&view).await?;
+        let book = self.traffic.rule_index(&view).await?;
         let now = wall_time();
         let departures = EventQuery {
             namespace: namespace.clone(),
@@ -198,7 +198,7 @@ impl Operations {
             self.kernel.search_events(caller, losses),
             Box::pin(self.kernel.search_events(caller, expiries)),
             self.server_problems(caller),
-            self.error_jumps(caller, namespace.as_deref()),
+            self.traffic.error_jumps(caller, namespace.as_deref()),
         );
         let services = services?;
         let member_events = if losses.is_empty() {

@@ -8,19 +8,18 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
-use orana_catalog::{ConfigId, Service};
+use orana_catalog::{ConfigId, Service, View};
 use orana_core::is_secret_name;
 use orana_kernel::Blocking;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::lookup::{has_words, may_read_details, registrations_at, services_in};
 use orana_kernel::masking::mask_text;
 use orana_kernel::search_words::SearchWords;
-use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
 use super::parse_address;
 use crate::configs::find_rules;
-use crate::traffic::test_calls;
+use crate::traffic::test_calls::methods_of;
 use crate::{Operations, events};
 
 const MAX_HITS: usize = 10;
@@ -101,8 +100,8 @@ fn application_hits(services: &[Arc<Service>], words: &SearchWords) -> Vec<Searc
 }
 
 /// A definition that cannot be read has no methods here; the page of its service reports it.
-fn method_hits(state: &State, service: &Service, words: &SearchWords) -> Vec<SearchHit> {
-    let methods = test_calls::methods(state, service).unwrap_or_default();
+fn method_hits(view: &View, service: &Service, words: &SearchWords) -> Vec<SearchHit> {
+    let methods = methods_of(view, service).unwrap_or_default();
     let names: BTreeSet<String> = methods.into_iter().map(|method| method.name).collect();
     let found = names.into_iter().filter(|name| words.occur_in(name));
     found.map(|name| hit_in(service, SearchHitKind::Method, name)).collect()
@@ -125,7 +124,7 @@ fn metadata_hits(service: &Service, key: &str, value: &str) -> Vec<SearchHit> {
 }
 
 /// Metadata for a text `KEY=VALUE`, and otherwise methods.
-fn detail_hits(state: &State, services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
+fn detail_hits(view: &View, services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
     let deadline = Instant::now() + DECODING_TIME;
     let words = SearchWords::new(Some(text));
     let hits = services
@@ -133,7 +132,7 @@ fn detail_hits(state: &State, services: &[Arc<Service>], text: &str) -> Vec<Sear
         .take_while(|_| Instant::now() < deadline)
         .flat_map(|service| match text.split_once('=') {
             Some((key, value)) => metadata_hits(service, key.trim(), value.trim()),
-            None => method_hits(state, service, &words),
+            None => method_hits(view, service, &words),
         });
     hits.take(MAX_HITS).collect()
 }
@@ -167,7 +166,7 @@ impl Operations {
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
-        let book = self.rule_index(&view).await?;
+        let book = self.traffic.rule_index(&view).await?;
         let mut first = self.shared_health(&book, first).await?;
         self.mark_crashed(caller, view.state(), &mut first).await;
         for service_health in first {
@@ -191,7 +190,7 @@ impl Operations {
         }
 
         let revision = view.revision;
-        let details = self.blocking(move |_| Ok(detail_hits(view.state(), &readable, &text)));
+        let details = self.blocking(move |_| Ok(detail_hits(&view, &readable, &text)));
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,
@@ -274,7 +273,7 @@ mod tests {
         let ids = |hits: Vec<SearchHit>| hits.into_iter().map(|hit| hit.id).collect::<Vec<_>>();
         assert_eq!(ids(host_hits(&services, "10.0.2")), ["10.0.2.1"]);
         let words = SearchWords::new(Some("RESER"));
-        assert_eq!(ids(method_hits(view.state(), &services[0], &words)), ["reserve"]);
+        assert_eq!(ids(method_hits(&view, &services[0], &words)), ["reserve"]);
         assert_eq!(ids(metadata_hits(&services[0], "revision", "2.4")), ["10.0.2.1:1"]);
         assert!(metadata_hits(&services[0], "token", "a").is_empty());
     }

@@ -333,7 +333,7 @@ impl Operations {
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.rule_index(view).await?;
+        let book = self.traffic.rule_index(view).await?;
         only_health(self.shared_health(&book, vec![service]).await?)
     }
 
@@ -343,7 +343,7 @@ impl Operations {
         view: &View,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<(bool, Vec<Message>)>> {
-        let book = self.rule_index(view).await?;
+        let book = self.traffic.rule_index(view).await?;
         let describe = |health: &Arc<ServiceHealth>| {
             let (id, total) = (&health.service.id, health.service.provider_count());
             let reason = match health.blocked_by() {
@@ -382,7 +382,7 @@ impl Operations {
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.rule_index(view).await?;
+        let book = self.traffic.rule_index(view).await?;
         only_health(self.compute_health(&book, vec![service]).await?)
     }
 }

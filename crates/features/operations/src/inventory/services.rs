@@ -24,7 +24,8 @@ use super::problems::provider_ids;
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
-use crate::traffic::{CallRates, GroupBy, test_calls};
+use crate::traffic::test_calls::methods_of;
+use crate::traffic::{CallRates, GroupBy};
 use crate::{Operations, events};
 
 /// `orana services` fetches all services at once.
@@ -198,8 +199,8 @@ impl Operations {
                     .is_none_or(|name| dubbo_group == Some(name))
         });
 
-        let book = self.rule_index(&view).await?;
-        let rates = CallRates::read(self, GroupBy::Service).await;
+        let book = self.traffic.rule_index(&view).await?;
+        let rates = CallRates::read(&self.traffic, GroupBy::Service).await;
         let has_filter =
             request.state.is_some() || request.app.is_some() || request.kind.is_some() || request.through.is_some();
         if !has_filter && request.sort.is_none() && !found.is_empty() {
@@ -261,7 +262,7 @@ impl Operations {
         let mut service_health = self.service_health(&view, service.clone()).await?;
         self.mark_crashed(caller, view.state(), std::slice::from_mut(&mut service_health))
             .await;
-        let rates = CallRates::read(self, GroupBy::Service).await;
+        let rates = CallRates::read(&self.traffic, GroupBy::Service).await;
         let mut elsewhere = Vec::from_iter(view.named(service.id.interface()));
         elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0);
         let elsewhere = elsewhere.iter().map(|other| OtherService {
@@ -272,7 +273,7 @@ impl Operations {
         Ok(ServiceDetails {
             service: describe(&service_health, caller, &rates),
             revision: view.revision,
-            methods: test_calls::methods(view.state(), &service)?,
+            methods: methods_of(&view, &service)?,
             mapped_applications: service.mapped_applications.clone(),
             mapped_providers: service.mapped_providers.len(),
             listed_as_healthy: self.kernel.listed_as_healthy(&service).len(),

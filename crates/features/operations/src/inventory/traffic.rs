@@ -197,7 +197,7 @@ impl Operations {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let namespace = service.id.namespace.clone();
-        let book = self.rule_index(&view).await?;
+        let book = self.traffic.rule_index(&view).await?;
         let service_health = self.service_health(&view, service.clone()).await?;
         let mut callees = self
             .possible_callees(&view, &service.provided_by, Some(&namespace))
@@ -229,8 +229,8 @@ impl Operations {
                 weighted.insert(Address::parse(&address).to_string());
             }
         }
-        let by_service = CallRates::read(self, GroupBy::Service).await;
-        let by_caller = CallRates::read(self, GroupBy::CallerAndService).await;
+        let by_service = CallRates::read(&self.traffic, GroupBy::Service).await;
+        let by_caller = CallRates::read(&self.traffic, GroupBy::CallerAndService).await;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let shares =

@@ -26,7 +26,7 @@ use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::traffic::Traffic;
 use labels::LabelSet;
 
 /// The services that a caller may read.
@@ -111,7 +111,7 @@ fn group_by_labels(targets: impl Iterator<Item = (String, LabelSet)>) -> Prometh
     PrometheusTargetList(groups.collect())
 }
 
-impl Operations {
+impl Traffic {
     /// Lists the processes of all applications, each with the port and the path of its metrics.
     pub async fn prometheus_targets(
         self: &Arc<Self>,
@@ -144,7 +144,7 @@ impl Operations {
         namespace: Option<String>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> ApiResult<PrometheusTargetList> {
-        let permit = wait_for_turn(&self.limits.target_listings, caller).await?;
+        let permit = wait_for_turn(&self.target_listings, caller).await?;
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {

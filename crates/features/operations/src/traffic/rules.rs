@@ -15,7 +15,7 @@ mod tried_methods;
 pub(crate) mod unknown_methods;
 mod value;
 
-pub(crate) use clause_origins::{ServiceClauses, add_authors};
+pub(crate) use clause_origins::ServiceClauses;
 pub(crate) use dry_run::{DRY_RUN_TIME, RuleComparison};
 pub(crate) use editor::{revert_items, set_field};
 pub(crate) use index::{ROUTING_KINDS, RuleCache, RuleIndex, RuleRevisions, governs, rule_subject_of};

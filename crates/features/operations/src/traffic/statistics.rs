@@ -25,7 +25,7 @@ use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::traffic::Traffic;
 use query::{SeriesPoint, minute_of};
 
 pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
@@ -56,12 +56,12 @@ pub(crate) struct CallRates(Arc<PointsByName>);
 pub(crate) struct RateCache(Mutex<BTreeMap<GroupBy, (CallRates, Instant)>>);
 
 impl CallRates {
-    pub(crate) async fn read(operations: &Operations, by: GroupBy) -> CallRates {
-        if !service::is_offered(operations) {
+    pub(crate) async fn read(traffic: &Traffic, by: GroupBy) -> CallRates {
+        if !service::is_offered(traffic) {
             return CallRates::default();
         }
         let started = Instant::now();
-        if let Some((rates, expires_at)) = operations.rates.0.lock().get(&by)
+        if let Some((rates, expires_at)) = traffic.rates.0.lock().get(&by)
             && started < *expires_at
         {
             return rates.clone();
@@ -77,10 +77,10 @@ impl CallRates {
             ..SeriesQuery::default()
         };
         // Only Prometheus can fail.
-        let points = operations.read_points(&query, None).await.unwrap_or_default();
+        let points = traffic.read_points(&query, None).await.unwrap_or_default();
         let expires_at = started + reuse_time(points.len());
         let rates = CallRates(Arc::new(points));
-        operations.rates.0.lock().insert(by, (rates.clone(), expires_at));
+        traffic.rates.0.lock().insert(by, (rates.clone(), expires_at));
         rates
     }
 
@@ -103,7 +103,7 @@ impl CallRates {
     }
 }
 
-impl Operations {
+impl Traffic {
     /// The points for a chart or a table, without the reports that a silent member has received.
     async fn read_points(&self, query: &SeriesQuery, prometheus: Option<&Secret>) -> ApiResult<PointsByName> {
         Ok(self.read_statistics(query, prometheus).await?.points)

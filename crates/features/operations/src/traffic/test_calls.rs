@@ -9,19 +9,18 @@ use orana_access::Caller;
 use orana_api::services::ServiceMethod;
 use orana_api::test_calls::{CallMethod, CallOutcome};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Config, ConfigId, Instance, Service};
+use orana_catalog::{Instance, Service, View};
+use orana_core::Address;
 use orana_core::audit::AuditEvent;
-use orana_core::{Address, ServiceKey, percent};
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_member::wall_time;
-use orana_state::State;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_transport::{ApiError, ApiResult};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::example_arguments::ExampleBuilder;
-use crate::Operations;
+use crate::traffic::Traffic;
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,33 +44,18 @@ struct MethodDefinition {
 }
 
 /// The definition that an application has published. Clients write it, so it can be any text.
-fn read_definition(
-    state: &State,
-    service: &Service,
-    key: &ServiceKey,
-    application: &str,
-) -> ApiResult<Option<ServiceDefinition>> {
-    let version = key.version().unwrap_or_default();
-    let group = key.group().unwrap_or_default();
-    // Dubbo encodes the interface for ZooKeeper, but not for Nacos.
-    for interface in BTreeSet::from([key.interface().into(), percent::encode(key.interface())]) {
-        let name = format!("{interface}:{version}:{group}:provider:{application}");
-        if let Ok(id) = ConfigId::new(&service.id.namespace, "dubbo", &name)
-            && let Some(published) = Config::read(state, &id)?.version()
-        {
-            return Ok(serde_json::from_slice(published.content.as_bytes()).ok());
-        }
-    }
-    Ok(None)
+fn read_definition(view: &View, service: &Service, application: &str) -> ApiResult<Option<ServiceDefinition>> {
+    let published = view.service_definition(service, application)?;
+    Ok(published.and_then(|version| serde_json::from_slice(version.content.as_bytes()).ok()))
 }
 
 /// The methods of a service, with their types if a provider has published its definition.
-pub(crate) fn methods(state: &State, service: &Service) -> ApiResult<Vec<ServiceMethod>> {
-    let Some(key) = service.id.key() else {
+pub(crate) fn methods_of(view: &View, service: &Service) -> ApiResult<Vec<ServiceMethod>> {
+    if service.id.key().is_none() {
         return Ok(Vec::new());
-    };
+    }
     for application in &service.provided_by {
-        if let Some(definition) = read_definition(state, service, key, application)? {
+        if let Some(definition) = read_definition(view, service, application)? {
             let mut examples = ExampleBuilder::new(&definition.types);
             let describe = |method: MethodDefinition| ServiceMethod {
                 example: method.parameter_types.as_deref().map(|types| examples.arguments(types)),
@@ -106,7 +90,7 @@ fn arguments_text(arguments: Option<&Value>) -> String {
     }
 }
 
-impl Operations {
+impl Traffic {
     /// Calls a method of a registered provider.
     pub async fn call_method(self: &Arc<Self>, caller: &Caller, request: CallMethod) -> ApiResult<CallOutcome> {
         let wanted = ServiceRef::new(&request.service, &request.namespace, &request.group).for_change();

@@ -1,5 +1,7 @@
 //! Reads configs from the state. All readers of configs use this.
 
+use std::borrow::Cow;
+
 use orana_api::ContentBytes;
 use orana_core::Timestamp;
 use orana_state::config_attributes::AttributeRecord;
@@ -342,4 +344,9 @@ impl Catalog {
         check_permissions(&state, &[], caller, id, Access::Read)?;
         Ok(super::history(&state, id)?)
     }
+}
+
+/// The content of a version as text; empty if there is no version.
+pub fn text_of(version: Option<&Version>) -> Cow<'_, str> {
+    version.map(|version| version.content.display()).unwrap_or_default()
 }

@@ -18,7 +18,6 @@ use super::listeners::{ListenerReport, Participant, StageableListeners};
 use super::record::RolloutRecord;
 use super::stages::extend_plan;
 use crate::Operations;
-use crate::traffic::prometheus;
 
 /// In a query, this stands for the addresses of the canaries or of the baseline.
 pub(super) const HOSTS_PLACEHOLDER: &str = "$hosts";
@@ -228,17 +227,15 @@ impl Operations {
             .iter()
             .filter(|one| one.canary_since.is_some() == of_canaries);
         let hosts = Vec::from_iter(group.map(|one| one.host.as_str()));
-        let Some(server) = self.config.prometheus.as_ref().filter(|_| !hosts.is_empty()) else {
+        if hosts.is_empty() {
             return Some(CheckResult::Inconclusive);
-        };
-        Some(
-            match prometheus::largest_value(server.expose(), &query_for(query, &hosts)).await {
-                Ok(Some(value)) if value > rollout.policy.query_max.unwrap_or_default() => CheckResult::Failed,
-                Ok(Some(_)) => CheckResult::Passed,
-                Ok(None) => CheckResult::Inconclusive,
-                Err(_) => CheckResult::Unreachable,
-            },
-        )
+        }
+        Some(match self.traffic.query_prometheus(&query_for(query, &hosts)).await {
+            Ok(Some(value)) if value > rollout.policy.query_max.unwrap_or_default() => CheckResult::Failed,
+            Ok(Some(_)) => CheckResult::Passed,
+            Ok(None) => CheckResult::Inconclusive,
+            Err(_) => CheckResult::Unreachable,
+        })
     }
 }
 

@@ -57,7 +57,7 @@ fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> ApiResult<()> {
 impl Operations {
     /// Checks the fields that the caller has set.
     pub(super) fn check_policy(&self, caller: &Caller, policy: &RolloutPolicy) -> ApiResult<()> {
-        validate(policy, self.config.prometheus.is_some())?;
+        validate(policy, self.traffic.has_prometheus())?;
         // Whether a query passes tells something about any metric in Prometheus, including those of other teams.
         if policy.query.is_some() && !caller.sees_everything() {
             return Err(caller.reject_foreign("policy.query").into());

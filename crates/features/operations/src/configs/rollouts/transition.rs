@@ -151,7 +151,7 @@ impl Operations {
     ) -> ApiResult<Rollout> {
         let change = plan_transition(&mut open, transition, listeners);
         let mut plan = ConfigPlan::default();
-        change.add_to(&mut plan, view.state(), &view.named_by_rule(&open.config.id), author)?;
+        change.add_to(&mut plan, view)?;
         let rollout = open.record.rollout;
         let note = AuditNote::new(change.event, Some(reason.unwrap_or(&describe_step(&rollout))));
         let revision = self.catalog.commit(author, note, plan).await?.0;

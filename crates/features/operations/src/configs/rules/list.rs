@@ -15,7 +15,7 @@ use orana_transport::ApiResult;
 use crate::Operations;
 use crate::configs::validation;
 use crate::configs::versions::summarize_config;
-use crate::traffic::rules::{RuleIndex, RuleValue, add_authors, clauses, governs, rule_subject, rule_subject_of};
+use crate::traffic::rules::{RuleIndex, RuleValue, clauses, governs, rule_subject, rule_subject_of};
 
 /// A rule with its state, before the cost of its row is spent.
 pub(crate) struct FoundRule {
@@ -89,7 +89,7 @@ pub(crate) fn find_rules(
             state: state_of(of_text, services.next().is_some()),
         });
     }
-    for key in ConfigId::misplaced_keys(&book.state) {
+    for key in book.misplaced_keys() {
         if let Ok(id) = ConfigId::of_rule(&NamespaceId::public(), &key)
             && id.is_rule()
             && is_found(&id)
@@ -131,7 +131,7 @@ impl FoundRule {
 }
 
 /// Adds the clauses, unless an ACL hides the text from the caller.
-fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
+fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, view: &View, caller: &Caller) {
     let name = &rule.config.name;
     let Ok(id) = ConfigId::of_rule(&NamespaceId::from_stored(&name.namespace), &name.data_id) else {
         return;
@@ -139,13 +139,13 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, caller: &Caller) {
     let Some(text) = book.texts(&name.namespace)(&name.data_id) else {
         return;
     };
-    let is_hidden = caller.is_guest() || (id.is_protected(&book.state) && !caller.overrides_acls());
+    let is_hidden = caller.is_guest() || view.records().is_protected(&id);
     if is_hidden || rule.state == RuleState::Misplaced {
         return;
     }
     let placed = clauses::of_document(&name.data_id, &text);
     rule.clauses = placed.into_iter().map(|placed| placed.clause).collect();
-    add_authors(&book.state, &id, &mut rule.clauses);
+    book.add_authors(&id, &mut rule.clauses);
 }
 
 impl Operations {
@@ -161,7 +161,7 @@ impl Operations {
             (None, Some(name)) => Some(view.involving(name).cloned().collect()),
             (None, None) => None,
         };
-        let book = self.rule_index(&view).await?;
+        let book = self.traffic.rule_index(&view).await?;
         let caller = caller.clone();
         self.blocking(move |operations| {
             let words = SearchWords::new(request.q.as_deref());
@@ -173,7 +173,7 @@ impl Operations {
             let pages = operations.kernel.pages(&request);
             let mut selected = pages.describing(&rules, |rule| rule.summarize(&view, &caller))?;
             for rule in &mut selected.rows {
-                add_clauses(rule, &book, &caller);
+                add_clauses(rule, &book, &view, &caller);
             }
             Ok(RuleList {
                 page: selected.page,

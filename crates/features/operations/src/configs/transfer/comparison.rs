@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
-use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, View};
+use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, View, text_of};
 use orana_kernel::masking::{mask_content, sees_config_secrets};
 use orana_kernel::{Blocking, wait_for_turn};
 use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
 use crate::Operations;
-use crate::configs::versions::{text_of, unified_diff};
+use crate::configs::versions::unified_diff;
 
 /// After this time, the rows have no differences.
 const DIFF_TIME: Duration = Duration::from_secs(1);

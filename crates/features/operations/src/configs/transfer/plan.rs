@@ -8,7 +8,7 @@ use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFil
 use orana_api::{MessageCode, ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
-    Version, View,
+    Version, View, text_of,
 };
 use orana_core::NamespaceId;
 use orana_kernel::masking::{mask_content, sees_config_secrets};
@@ -21,7 +21,7 @@ use super::too_large;
 use crate::configs::editing::next_version;
 use crate::configs::planned_change::PlannedWrite;
 use crate::configs::validation;
-use crate::configs::versions::{content_size, text_of, unified_diff};
+use crate::configs::versions::{content_size, unified_diff};
 
 /// A transfer whose differences take longer is rejected as too large.
 const DIFF_TIME: Duration = Duration::from_secs(10);

@@ -2,9 +2,8 @@
 
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::SkippedFile;
-use orana_catalog::{Author, Config, ConfigPlan, Namespace, NamespaceLabel, latest_change};
+use orana_catalog::{Author, ConfigPlan, NamespaceLabel, View};
 use orana_core::audit::AuditEvent;
-use orana_state::State;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiResult, parse_namespace};
 use orana_wire::nacos::archive::ArchiveFile;
@@ -50,11 +49,11 @@ impl ConfigPreload {
 }
 
 /// Creates the configurations that the server has never had. One with a history was deleted on purpose.
-fn plan_preload(state: &State, event: AuditEvent, input: &TransferInput) -> ApiResult<ConfigPlan> {
+fn plan_preload(view: &View, event: AuditEvent, input: &TransferInput) -> ApiResult<ConfigPlan> {
     let mut writes = Vec::new();
     for incoming in &input.configs {
-        let present = Config::read(state, &incoming.id)?;
-        if !present.exists() && latest_change(state, &incoming.id)?.is_none() {
+        let present = view.config(&incoming.id)?;
+        if !present.exists() && view.latest_change(&incoming.id)?.is_none() {
             let version = incoming.content.clone().into_version(None);
             if let Some(warning) = check_encoding(&incoming.id, None, Some(&version)) {
                 tracing::warn!(namespace = &*incoming.id.namespace, "{warning}");
@@ -63,13 +62,13 @@ fn plan_preload(state: &State, event: AuditEvent, input: &TransferInput) -> ApiR
         }
     }
     let mut plan = ConfigPlan::default();
-    PlannedChange::new(event, writes).add_to(&mut plan, state, &[], Author::Server)?;
+    PlannedChange::new(event, writes).add_to(&mut plan, view)?;
     // A restart with the same files must not bring back a deleted namespace.
     if !plan.is_empty() {
         let missing = input
             .namespaces
             .iter()
-            .filter(|(id, _)| !Namespace::is_permanent(state, id));
+            .filter(|(id, _)| !view.is_permanent_namespace(id));
         plan.change
             .records
             .extend(missing.map(|(id, label)| label.to_creation(id)));
@@ -93,7 +92,7 @@ impl Operations {
             namespace: is_one_namespace.then(|| namespace.to_owned()),
         };
         self.member.catch_up().await?;
-        let plan = plan_preload(&self.member.clone_state(), event.clone(), input)?;
+        let plan = plan_preload(&*self.catalog.unrestricted_view().await?, event.clone(), input)?;
         if !plan.is_empty() {
             let note = AuditNote::new(event, Some("load-configs"));
             self.catalog.commit(Author::Server, note, plan).await?;

@@ -330,7 +330,7 @@ impl Operations {
             unresponsive_members: progress.unresponsive_members,
             members_missing_clients,
             serves_elsewhere,
-            calls_last_minute: self.calls_at(&drain.address).await,
+            calls_last_minute: self.traffic.calls_at(&drain.address).await,
         })
     }
 

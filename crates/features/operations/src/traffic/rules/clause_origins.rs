@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use orana_api::rules::{RuleAction, RuleClause};
 use orana_api::services::BlockingRule;
-use orana_catalog::{ConfigId, history};
+use orana_catalog::{ConfigId, history, text_of};
 use orana_core::NamespaceId;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::paging::MAX_LISTED;
@@ -13,7 +13,6 @@ use orana_state::State;
 use super::clauses::{self, PlacedClause};
 use super::index::{ROUTING_KINDS, RuleIndex};
 use super::routed_service::RoutedService;
-use crate::configs::text_of;
 
 /// The part of a history that is searched for the author of a clause.
 const MAX_SEARCHED_BYTES: usize = 256 << 10;

@@ -21,7 +21,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::clause_origins::ServiceClauses;
 use super::dry_run;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
-use crate::Operations;
+use crate::traffic::Traffic;
 
 /// The registered consumer with this name or application, or else one that stands in.
 fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {
@@ -119,7 +119,7 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
     }
 }
 
-impl Operations {
+impl Traffic {
     /// Returns the provider and rule URLs of a Dubbo interface.
     pub async fn service_urls(self: &Arc<Self>, caller: &Caller, request: GetServiceUrls) -> ApiResult<ServiceUrls> {
         let view = self.kernel.view(caller).await?;

@@ -5,7 +5,10 @@ use std::sync::{Arc, OnceLock};
 
 use ahash::RandomState;
 use orana_api::configs::RuleState;
-use orana_catalog::{Config, ConfigId, CorruptRecord, Health, Listing, Service, ServiceKind, StartPhase, View};
+use orana_api::rules::RuleClause;
+use orana_catalog::{
+    Config, ConfigId, CorruptRecord, Exception, Health, Listing, Service, ServiceKind, StartPhase, View, text_of,
+};
 use orana_core::{NamespaceId, ServiceUrl, Timestamp};
 use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
@@ -13,12 +16,12 @@ use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
 use orana_transport::ApiResult;
 
+use super::clause_origins::add_authors;
 use super::routed_service::{
     RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, rule_subject, unresponsive_consumers,
 };
 use super::value::RuleValue;
-use crate::Operations;
-use crate::configs::text_of;
+use crate::traffic::Traffic;
 
 /// The ends of the keys of the rules that change what a consumer reaches.
 pub(crate) const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
@@ -28,7 +31,7 @@ const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
 
 pub(crate) struct RuleIndex {
-    pub(crate) state: State,
+    pub(super) state: State,
     documents: Arc<RuleDocuments>,
 }
 
@@ -159,6 +162,24 @@ impl RuleIndex {
         &self.documents.corrupt
     }
 
+    /// The config that holds a rule, which need not exist. A change to it is checked when it is planned.
+    ///
+    /// # Errors
+    /// If its record cannot be read.
+    pub fn config(&self, rule: &ConfigId) -> Result<Config, CorruptRecord> {
+        Config::read(&self.state, rule)
+    }
+
+    /// The keys of rules that were written outside the group `dubbo`, where Dubbo does not read them.
+    pub fn misplaced_keys(&self) -> Vec<String> {
+        ConfigId::misplaced_keys(&self.state)
+    }
+
+    /// Adds to each clause of a rule the change that wrote it.
+    pub fn add_authors(&self, rule: &ConfigId, clauses: &mut [RuleClause]) {
+        add_authors(&self.state, rule, clauses);
+    }
+
     /// Returns the text of each rule in a namespace.
     pub(crate) fn texts(&self, namespace: &str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
         let rules = self.documents.rules.get(namespace);
@@ -271,19 +292,18 @@ impl RuleIndex {
     }
 }
 
-impl Operations {
+impl Traffic {
     pub(crate) async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
-        let state = view.state().clone();
+        let state = view.records().unfiltered_state(Exception::RuleIndex).clone();
         let config_changes = view.config_changes;
-        self.blocking(move |operations| Ok(Arc::new(operations.rules.index(state, config_changes))))
+        self.blocking(move |traffic| Ok(Arc::new(traffic.rules.index(state, config_changes))))
             .await
     }
 
     /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
     pub(crate) async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
         let routed = book.routed(service, wall_time())?;
-        let directories = std::slice::from_ref(service.id.directory());
-        let report = self.catalog.subscribers(directories, 0).await;
+        let report = self.kernel.subscribers([service], 0).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
         Some(routed.with_consumers(&unresponsive_consumers(service, subscribers)))
     }

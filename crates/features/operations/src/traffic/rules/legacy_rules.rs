@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use orana_catalog::{ConfigId, Listing};
+use orana_catalog::{ConfigId, Exception, Listing, View};
 use orana_core::registry::{RuleProtocol, tree};
 use orana_core::{ServiceKey, ServiceUrl, UrlBuilder, percent, split_host_port};
-use orana_state::{AclEntry, NodeLifetime, ServiceDirectory, State, WriteOp};
+use orana_state::{AclEntry, NodeLifetime, ServiceDirectory, WriteOp};
 
 use super::index::rule_subject_of;
 use super::routed_service::is_before_dubbo_27;
@@ -125,7 +125,8 @@ fn copies(service: &ServiceKey, category: &str, document: &RuleValue) -> Vec<Ser
 
 /// The writes that make the copies of a rule agree with its new text. Only ZooKeeper clients need them, so only
 /// the namespace `public` has any.
-pub(crate) fn update_copies(state: &State, id: &ConfigId, text: &str) -> Vec<WriteOp> {
+pub(crate) fn update_copies(view: &View, id: &ConfigId, text: &str) -> Vec<WriteOp> {
+    let state = view.records().unfiltered_state(Exception::LegacyRuleCopies);
     let key = id.dubbo_key();
     let (subject, kind) = rule_subject_of(&key);
     let category = match kind {
@@ -185,7 +186,7 @@ mod tests {
         let id = ConfigId::of_rule(&NamespaceId::public(), "a.B::.configurators").unwrap();
         for (version, expected) in [("dubbo=2.0.2", 2), ("dubbo=2.0.2&release=2.7.23", 0)] {
             let view = view_of(&[&format!("consumer://c/a.B?category=consumers&{version}")]);
-            assert_eq!(update_copies(view.state(), &id, text).len(), expected, "{version}");
+            assert_eq!(update_copies(&view, &id, text).len(), expected, "{version}");
         }
     }
 }

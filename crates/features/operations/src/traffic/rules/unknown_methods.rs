@@ -4,14 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_api::{Message, message};
-use orana_catalog::Service;
+use orana_catalog::{ConfigId, Service, View};
 use orana_kernel::paging::MAX_LISTED;
-use orana_state::State;
 
 use super::clauses;
 use super::index::governs;
-use crate::configs::{PlannedWrite, text_of};
-use crate::traffic::test_calls;
+use crate::traffic::test_calls::methods_of;
 
 fn named_methods(key: &str, text: &str) -> BTreeSet<String> {
     let clauses = clauses::of_document(key, text);
@@ -22,10 +20,10 @@ fn named_methods(key: &str, text: &str) -> BTreeSet<String> {
 }
 
 /// The methods of the services that a rule concerns; `None` if those of one service are not known.
-fn known_methods<'a>(state: &State, services: impl Iterator<Item = &'a Service>) -> Option<BTreeSet<String>> {
+fn known_methods<'a>(view: &View, services: impl Iterator<Item = &'a Service>) -> Option<BTreeSet<String>> {
     let mut known = BTreeSet::new();
     for service in services {
-        let defined = test_calls::methods(state, service).ok()?;
+        let defined = methods_of(view, service).ok()?;
         let mut names: BTreeSet<String> = defined.into_iter().map(|method| method.name).collect();
         // A new release can have more methods than the stored definition.
         for provider in service.instances.iter() {
@@ -40,15 +38,20 @@ fn known_methods<'a>(state: &State, services: impl Iterator<Item = &'a Service>)
 }
 
 /// One warning for each such method. `services` are those that the caller sees.
-pub(crate) fn find(state: &State, services: &[Arc<Service>], rule: &PlannedWrite) -> Vec<Message> {
-    let key = rule.id.dubbo_key();
-    let added =
-        &named_methods(&key, &text_of(rule.after.as_ref())) - &named_methods(&key, &text_of(rule.before.as_ref()));
+pub(crate) fn warn_of_unknown_methods(
+    view: &View,
+    services: &[Arc<Service>],
+    rule: &ConfigId,
+    before: &str,
+    after: &str,
+) -> Vec<Message> {
+    let key = rule.dubbo_key();
+    let added = &named_methods(&key, after) - &named_methods(&key, before);
     if added.is_empty() {
         return Vec::new();
     }
     let concerned = services.iter().map(|service| &**service);
-    let Some(known) = known_methods(state, concerned.filter(|service| governs(&rule.id, service))) else {
+    let Some(known) = known_methods(view, concerned.filter(|service| governs(rule, service))) else {
         return Vec::new();
     };
     let available = Vec::from_iter(known.iter().take(MAX_LISTED).map(String::as_str)).join(", ");

@@ -22,7 +22,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::chart_scope::ChartScope;
 use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
-use crate::Operations;
+use crate::traffic::Traffic;
 
 const MAX_POINTS: u32 = 300;
 const DEFAULT_SPAN_MINUTES: u32 = 60;
@@ -94,7 +94,7 @@ fn authorize(query: &mut SeriesQuery, view: &View, caller: &Caller) -> ApiResult
     Ok(caller.check_reading(query.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &path)?)
 }
 
-impl Operations {
+impl Traffic {
     /// Shows calls, errors and times over time.
     pub async fn series(self: &Arc<Self>, caller: &Caller, request: GetSeries) -> ApiResult<Series> {
         let now = wall_time();
@@ -190,7 +190,7 @@ impl Operations {
         if source == Some(StatisticsSource::Reports) {
             return None;
         }
-        self.config.prometheus.as_ref()
+        self.prometheus.as_ref()
     }
 
     /// The registrations of providers of the chart's subject.

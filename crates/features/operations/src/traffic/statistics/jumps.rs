@@ -15,7 +15,7 @@ use orana_member::wall_time;
 
 use super::query::{minute_of, start_of_minute};
 use super::{CallTotals, GroupBy, INCOMPLETE_MINUTES, SeriesQuery, service};
-use crate::Operations;
+use crate::traffic::Traffic;
 
 /// The minutes that count as the present, besides the running one.
 const RECENT_MINUTES: u32 = INCOMPLETE_MINUTES + 1;
@@ -111,7 +111,7 @@ fn describe(service: &Service, methods: &[(String, MethodJump)]) -> ErrorJump {
     }
 }
 
-impl Operations {
+impl Traffic {
     /// The jumps in the services that the caller may see, in one namespace or in all.
     pub(crate) async fn error_jumps(self: &Arc<Self>, caller: &Caller, namespace: Option<&str>) -> Vec<ErrorJump> {
         if !service::is_offered(self) {

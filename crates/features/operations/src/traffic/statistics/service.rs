@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use orana_core::registry::tree;
 use orana_core::{BoxFuture, EncodedArguments, RpcError, RpcReply, ServiceUrl};
+use orana_kernel::SystemCaller;
 use orana_member::wall_time;
 use orana_rpc::dubbo::RpcServer;
 use orana_rpc::{MethodDefinition, Service, ServiceDefinition, decode_arguments};
@@ -14,7 +15,7 @@ use orana_transport::ApiError;
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage};
 
 use super::report_namespace::ReportNamespaces;
-use crate::Operations;
+use crate::traffic::Traffic;
 
 const INTERFACES: [(JavaPackage, &str); 2] = [
     (JavaPackage::Apache, "org.apache.dubbo.monitor.MonitorService"),
@@ -25,7 +26,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct MonitorService {
     definition: ServiceDefinition,
-    operations: Arc<Operations>,
+    traffic: Arc<Traffic>,
+    system: SystemCaller,
     namespaces: ReportNamespaces,
 }
 
@@ -42,8 +44,8 @@ impl Service for MonitorService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             let DecodedUrl { url, .. } = decode_arguments(arguments, self.definition.methods.first()).next()?;
-            let namespace = self.namespaces.of(&self.operations.catalog, &url).await;
-            self.operations.statistics.collect(&url, &namespace, wall_time());
+            let namespace = self.namespaces.of(self.system.catalog(), &url).await;
+            self.traffic.statistics.collect(&url, &namespace, wall_time());
             Ok(RpcReply::null())
         })
     }
@@ -53,13 +55,9 @@ fn providers_path(interface: &str) -> String {
     tree::category_path(tree::DEFAULT_ROOT, interface, "providers")
 }
 
-/// Whether a member receives reports.
-pub(super) fn is_offered(operations: &Operations) -> bool {
-    operations.member.read(|state| {
-        state
-            .node(&providers_path(INTERFACES[0].1))
-            .is_some_and(|providers| providers.child_count() > 0)
-    })
+/// Whether any member offers the monitor service. Otherwise no reports exist, and asking for them would be wasted.
+pub(super) fn is_offered(traffic: &Traffic) -> bool {
+    traffic.kernel.has_dubbo_provider(INTERFACES[0].1)
 }
 
 /// Exports the monitor on `server`. The returned task keeps it registered with `host` until the server stops.
@@ -67,7 +65,8 @@ pub(super) fn is_offered(operations: &Operations) -> bool {
 /// # Errors
 /// If the server cannot export the services.
 pub fn serve_monitor(
-    operations: Arc<Operations>,
+    traffic: Arc<Traffic>,
+    system: SystemCaller,
     server: RpcServer,
     host: &str,
 ) -> io::Result<impl Future<Output = ()> + use<>> {
@@ -97,7 +96,8 @@ pub fn serve_monitor(
                     url.clone(),
                     Arc::new(MonitorService {
                         definition,
-                        operations: operations.clone(),
+                        traffic: traffic.clone(),
+                        system: system.clone(),
                         namespaces: ReportNamespaces::default(),
                     }),
                 )
@@ -109,7 +109,7 @@ pub fn serve_monitor(
         let mut lease = None;
         let registered = async {
             loop {
-                if let Err(error) = keep_registered(&operations, &urls, &mut lease).await {
+                if let Err(error) = keep_registered(&system, &urls, &mut lease).await {
                     tracing::warn!(%error, "cannot register the monitor; retrying");
                 }
                 tokio::time::sleep(LEASE_PERIOD / 3).await;
@@ -117,14 +117,14 @@ pub fn serve_monitor(
         };
         tokio::select! {
             () = registered => {}
-            () = operations.kernel.stopped() => {}
+            () = traffic.kernel.stopped() => {}
         }
         if let Some(lease) = lease {
             // Otherwise the lease expires.
             let _ = tokio::time::timeout(
                 STOP_TIMEOUT,
-                operations
-                    .member
+                system
+                    .member()
                     .propose(Command::of_server(CommandAction::Revoke(lease))),
             )
             .await;
@@ -134,13 +134,9 @@ pub fn serve_monitor(
     })
 }
 
-async fn keep_registered(
-    operations: &Operations,
-    paths: &[String],
-    lease: &mut Option<LeaseId>,
-) -> Result<(), ApiError> {
+async fn keep_registered(system: &SystemCaller, paths: &[String], lease: &mut Option<LeaseId>) -> Result<(), ApiError> {
     let is_renewed = match *lease {
-        Some(lease) => operations.member.renew_lease(lease, Instant::now())?,
+        Some(lease) => system.member().renew_lease(lease, Instant::now())?,
         None => false,
     };
     if !is_renewed {
@@ -151,12 +147,12 @@ async fn keep_registered(
             secret,
             client: None,
         };
-        if let CommandEffect::Granted(id) = operations.member.propose(Command::of_server(grant)).await?.result? {
+        if let CommandEffect::Granted(id) = system.member().propose(Command::of_server(grant)).await?.result? {
             *lease = Some(id);
         }
     }
     for path in paths {
-        if operations.member.read(|state| state.node(path).is_none()) {
+        if system.member().read(|state| state.node(path).is_none()) {
             let create = WriteOp::CreateWithParents {
                 path: path.as_str().into(),
                 data: None,
@@ -164,8 +160,8 @@ async fn keep_registered(
                 lifetime: NodeLifetime::Ephemeral,
                 siblings: Vec::new(),
             };
-            operations
-                .member
+            system
+                .member()
                 .propose(Command {
                     issuer: *lease,
                     ..Command::of_server(CommandAction::Write(create))
