@@ -29,7 +29,6 @@ mod self_check;
 mod server_problems;
 mod service_metrics;
 mod topic_stream;
-mod traffic;
 mod tree;
 mod webhooks;
 
@@ -39,4 +38,3 @@ pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
 pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
 pub use topic_stream::{is_operator_topic, stream_topics};
-pub use traffic::{Traffic, TrafficSettings, serve_monitor};

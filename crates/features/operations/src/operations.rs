@@ -12,6 +12,7 @@ use orana_kernel::{Kernel, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
+use orana_traffic::Traffic;
 
 use crate::clients::{RevisionClock, SurveyCache};
 use crate::configs::ConfigTableCache;
@@ -22,7 +23,6 @@ use crate::last_changes::LastChanges;
 use crate::limits::OperationLimits;
 use crate::metric_history::{ProtocolReport, SampleRing};
 use crate::server_problems::ProblemStarts;
-use crate::traffic::Traffic;
 
 /// The settings of the operations.
 pub struct OperationsConfig {

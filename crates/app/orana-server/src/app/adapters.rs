@@ -13,9 +13,7 @@ use orana_core::Timestamp;
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{
-    ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic, Traffic, TrafficSettings,
-};
+use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -23,6 +21,7 @@ use orana_protocol_nacos::{NacosAdapter, NacosFeatures};
 use orana_protocol_zookeeper::ZooKeeperAdapter;
 use orana_sites::Sites;
 use orana_tls::TlsIdentity;
+use orana_traffic::{Traffic, TrafficSettings};
 use orana_transport::admission::{Admission, PortKind, is_loopback};
 use orana_transport::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
 use orana_transport::routing::{ApiRouter, RequestCheck};

@@ -22,13 +22,13 @@ use orana_kernel::masking::mask_reason;
 use orana_kernel::search_words::SearchWords;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AccountId, Address, ClientProtocol, LeaseId};
+use orana_traffic::is_monitor_interface;
 
 use super::near_match::RequestedName;
 use super::processes::ConnectionFacts;
 use super::subjects::{NameLookup, ResolvedSubject, SubjectResolver, service_use};
 use super::survey::STALE_AFTER;
 use super::unresolved::ProcessRequests;
-use crate::traffic::is_monitor_interface;
 
 /// The clients that the caller may see.
 pub(crate) struct ClientTable {

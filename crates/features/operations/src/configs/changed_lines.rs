@@ -9,8 +9,7 @@ use orana_api::rules::RuleChange;
 use orana_catalog::{ConfigId, CorruptRecord, Records, text_of};
 use orana_kernel::masking::mask_text;
 use orana_state::audit::AuditEntry;
-
-use crate::traffic::rules::clauses;
+use orana_traffic::clauses;
 
 const MAX_SHOWN_BYTES: usize = 80;
 const SEPARATOR: &str = ", ";

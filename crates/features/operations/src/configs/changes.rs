@@ -14,6 +14,7 @@ use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_member::wall_time;
 use orana_state::{Area, Zxid};
+use orana_traffic::{RuleIndex, plan_rule_template};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::audit_entries::describe_change;
@@ -23,7 +24,6 @@ use super::undo::{find_change, plan_undo};
 use super::versions::editable_text;
 use crate::Operations;
 use crate::expiry::Timer;
-use crate::traffic::rules::{RuleIndex, plan_rule_template};
 
 const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 /// A rule template is planned again if another client has changed one of its texts.

@@ -18,6 +18,9 @@ use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, RecordWrite, Zxid};
+use orana_traffic::{
+    DRY_RUN_TIME, RuleComparison, clauses, governs, hidden_application_caution, legacy_rules, warn_of_unknown_methods,
+};
 use orana_transport::{ApiError, ApiResult};
 
 use super::key_changes::{KeyChanges, compare_keys};
@@ -25,9 +28,6 @@ use super::validation;
 use super::versions::{content_size, etag, unified_diff};
 use crate::Operations;
 use crate::expiry::Timer;
-use crate::traffic::hidden_application_caution;
-use crate::traffic::rules::unknown_methods::warn_of_unknown_methods;
-use crate::traffic::rules::{DRY_RUN_TIME, RuleComparison, clauses, governs, legacy_rules};
 
 /// The change of one configuration. `None` stands for one that does not exist.
 #[derive(Clone, Debug, PartialEq)]

@@ -5,13 +5,13 @@ use orana_catalog::{RecordedWrite, Version, View};
 use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
 use orana_state::audit::AuditEntry;
 use orana_state::{Area, Zxid};
+use orana_traffic::revert_items;
 use orana_transport::{ApiError, ApiResult};
 
 use super::editing::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::versions::editable_text;
 use crate::expiry::Timer;
-use crate::traffic::rules::revert_items;
 
 /// A later change concerns the same part of the configuration.
 #[derive(Debug, PartialEq, Eq)]

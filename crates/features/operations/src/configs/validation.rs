@@ -6,11 +6,11 @@ use orana_core::rule::{OverrideRule, RuleError, TagRule};
 use orana_routing::cluster::check_setting;
 use orana_routing::configurator::Configurators;
 use orana_routing::router::TagRouter;
+use orana_traffic::rule_subject_of;
 use orana_transport::ApiResult;
 use orana_wire::rule::{self, ParsedRule, RuleOutcome};
 
 use super::syntax;
-use crate::traffic::rules::rule_subject_of;
 
 /// `problems` finds what only shows when a program compiles the rule.
 fn warnings<T>(

@@ -37,10 +37,10 @@ use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
 use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_traffic::{DRY_RUN_TIME, dry_run};
 use orana_transport::{ApiError, ApiResult};
 
 use crate::Operations;
-use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME};
 use forecast::DrainForecast;
 use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;

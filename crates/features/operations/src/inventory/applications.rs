@@ -16,12 +16,12 @@ use orana_kernel::Blocking;
 use orana_kernel::lookup::{may_read_details, services_in};
 use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
+use orana_traffic::{CallRates, CallTotals, GroupBy};
 use orana_transport::{ApiError, ApiResult};
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::traffic::{CallRates, CallTotals, GroupBy};
 
 /// An application in one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -14,12 +14,12 @@ use orana_catalog::{Service, ServiceId};
 use orana_kernel::Blocking;
 use orana_kernel::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
 use orana_member::panic_policy::Mutex;
+use orana_traffic::{RuleIndex, RuleRevisions};
 use orana_transport::ApiResult;
 use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::traffic::rules::{RuleIndex, RuleRevisions};
 
 /// The health of further services is computed for each request.
 const MAX_ENTRIES: usize = 100_000;

@@ -20,13 +20,13 @@ use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
+use orana_traffic::{CallRates, GroupBy};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::parse_address;
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::traffic::{CallRates, GroupBy};
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.

@@ -24,11 +24,11 @@ use orana_core::Timestamp;
 use orana_kernel::fair_share::truncate_each;
 use orana_state::audit::AuditEntry;
 use orana_state::{Address, State};
+use orana_traffic::ErrorJump;
 use ring::digest;
 
 use self::losses::{Crashes, member_hint, of_reconnects};
 use super::service_health::ServiceHealth;
-use crate::traffic::statistics::jumps::ErrorJump;
 
 pub(crate) use self::accounts::ProblemAccounts;
 pub(super) use self::accounts::provider_account;
@@ -537,9 +537,10 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 #[cfg(test)]
 mod tests {
 
-    use super::*;
-    use crate::traffic::rules::dry_run::RuleEvaluation;
     use orana_kernel::fixture::view_of;
+    use orana_traffic::RuleEvaluation;
+
+    use super::*;
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {

@@ -15,11 +15,11 @@ use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::lookup::{has_words, may_read_details, registrations_at, services_in};
 use orana_kernel::masking::mask_text;
 use orana_kernel::search_words::SearchWords;
+use orana_traffic::methods_of;
 use orana_transport::{ApiError, ApiResult};
 
 use super::parse_address;
 use crate::configs::find_rules;
-use crate::traffic::test_calls::methods_of;
 use crate::{Operations, events};
 
 const MAX_HITS: usize = 10;

@@ -14,15 +14,14 @@ use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
+use orana_traffic::{
+    DRY_RUN_TIME, RuleEvaluation, RuleIndex, RuleRevisions, ServiceClauses, cautions, describe_consumer_name, dry_run,
+    subscriber_name, unresponsive_consumers,
+};
 use orana_transport::{ApiError, ApiResult};
 
 use super::problems::why_none_serves;
 use crate::Operations;
-use crate::traffic::cautions;
-use crate::traffic::rules::dry_run::{self, DRY_RUN_TIME, RuleEvaluation};
-use crate::traffic::rules::{
-    RuleIndex, RuleRevisions, ServiceClauses, describe_consumer_name, subscriber_name, unresponsive_consumers,
-};
 
 /// The time for the consumers of one service. Those that are not tried count as not blocked.
 const EVALUATION_TIME: Duration = Duration::from_secs(1);
@@ -203,18 +202,6 @@ fn evaluation_name(consumer: &Consumer<'_>) -> String {
         (Some(instance), _) => format!("{}@{}", instance.application(), instance.address.host),
         (None, Some(subscriber)) => subscriber_name(subscriber),
         (None, None) => String::new(),
-    }
-}
-
-impl RuleEvaluation {
-    /// The rule that blocks the most consumers, or else one that disables providers.
-    fn main_rule(&self) -> Option<&String> {
-        let blocking = self.blocked.iter().max_by_key(|(_, consumers)| consumers.len());
-        blocking.map(|(rule, _)| rule).or(self.disabled.values().next())
-    }
-
-    fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
-        self.disabled.get(&provider.address.to_string()).map(String::as_str)
     }
 }
 

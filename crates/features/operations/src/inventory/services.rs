@@ -18,14 +18,13 @@ use orana_kernel::lookup::{ServiceRef, find_service, has_words, may_read_details
 use orana_kernel::paging::SortKey;
 use orana_kernel::search_words::SearchWords;
 use orana_state::InstanceEvent;
+use orana_traffic::{CallRates, GroupBy, methods_of};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::problems::provider_ids;
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
-use crate::traffic::test_calls::methods_of;
-use crate::traffic::{CallRates, GroupBy};
 use crate::{Operations, events};
 
 /// `orana services` fetches all services at once.

@@ -17,6 +17,9 @@ use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::is_secret_entry;
 use orana_member::wall_time;
+use orana_traffic::{
+    CallRates, CallTotals, GroupBy, RoutedShare, ServiceClauses, cautions, routed_shares, unresponsive_consumers,
+};
 use orana_transport::ApiResult;
 
 use super::processes::{describe_consumer, parameters};
@@ -24,8 +27,6 @@ use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
 use crate::Operations;
-use crate::traffic::rules::{RoutedShare, ServiceClauses, routed_shares, unresponsive_consumers};
-use crate::traffic::{CallRates, CallTotals, GroupBy, cautions};
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);

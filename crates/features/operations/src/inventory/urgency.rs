@@ -5,10 +5,10 @@ use std::sync::Arc;
 use orana_api::monitor::CallStatistics;
 use orana_api::services::{ServiceState, ServiceTotals};
 use orana_catalog::{Service, ServiceKind};
+use orana_traffic::CallRates;
 
 use super::applications::count_instances;
 use super::service_health::ServiceHealth;
-use crate::traffic::CallRates;
 
 /// Fewer errors in a minute can be chance.
 const MIN_ERRORS: u32 = 5;

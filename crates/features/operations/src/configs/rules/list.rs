@@ -10,12 +10,12 @@ use orana_core::{NamespaceId, ServiceSelector};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::search_words::SearchWords;
+use orana_traffic::{RuleIndex, RuleValue, clauses, governs, rule_subject, rule_subject_of};
 use orana_transport::ApiResult;
 
 use crate::Operations;
 use crate::configs::validation;
 use crate::configs::versions::summarize_config;
-use crate::traffic::rules::{RuleIndex, RuleValue, clauses, governs, rule_subject, rule_subject_of};
 
 /// A rule with its state, before the cost of its row is spent.
 pub(crate) struct FoundRule {

@@ -8,13 +8,13 @@ use orana_api::message;
 use orana_api::rules::SwitchRule;
 use orana_catalog::{Access, ConfigId};
 use orana_core::audit::AuditEvent;
+use orana_traffic::{ROUTING_KINDS, rule_subject_of, set_field};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use crate::Operations;
 use crate::configs::editing::next_version;
 use crate::configs::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use crate::configs::versions::editable_text;
-use crate::traffic::rules::{ROUTING_KINDS, rule_subject_of, set_field};
 
 impl Operations {
     /// Switches a rule document off or on.

@@ -9,7 +9,7 @@ use orana_state::ClientProtocol;
 use orana_wire::eureka::decode_instance;
 
 /// Says that a result may lack providers, because the caller may not read an application.
-pub(crate) fn hidden_application_caution(service: &Service) -> Option<Message> {
+pub fn hidden_application_caution(service: &Service) -> Option<Message> {
     let application = service.hidden_applications.first()?;
     Some(message!(
         CautionHiddenApplication,
@@ -19,7 +19,7 @@ pub(crate) fn hidden_application_caution(service: &Service) -> Option<Message> {
 }
 
 /// The hints that hold for all serving instances of a service.
-pub(crate) fn cautions(service: &Service) -> Vec<Message> {
+pub fn cautions(service: &Service) -> Vec<Message> {
     let serving = Vec::from_iter(service.providers().filter(|provider| provider.is_serving()));
     let mut cautions = Vec::from_iter(hidden_application_caution(service));
     if let Some(tag) = first_if_all(&serving, tag_of) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orana_access::Role::{Operator, Viewer};
 use orana_transport::routing::{Routes, route};
 
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 impl Traffic {
     /// The routes of this feature.

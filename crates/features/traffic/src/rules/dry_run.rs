@@ -8,6 +8,7 @@ use orana::explain::{Explanation, RegistrySnapshot};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers, UnevaluatedReason};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
+use orana_catalog::Instance;
 use orana_core::{Address, ServiceUrl};
 use orana_kernel::paging::MAX_LISTED;
 use orana_transport::{ApiError, ApiResult};
@@ -18,7 +19,7 @@ use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subj
 use super::tried_methods::tried_methods;
 
 /// The time that the dry runs of one request may take.
-pub(crate) const DRY_RUN_TIME: Duration = Duration::from_secs(3);
+pub const DRY_RUN_TIME: Duration = Duration::from_secs(3);
 const MAX_CONSUMERS: usize = 1_000;
 /// The name of the consumer that stands in if none is registered.
 const ANY_CONSUMER: &str = "any";
@@ -38,19 +39,19 @@ fn describe_unevaluated(code: UnevaluatedReason, count: usize) -> UnevaluatedCon
 
 /// What the present rules do to a service.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct RuleEvaluation {
+pub struct RuleEvaluation {
     /// The addresses that overrides disable for all consumers, each with its override.
-    pub(crate) disabled: BTreeMap<String, String>,
+    pub disabled: BTreeMap<String, String>,
     /// The consumers that have no provider for some method, by the rule that removes the last one.
-    pub(crate) blocked: BTreeMap<String, BTreeSet<String>>,
+    pub blocked: BTreeMap<String, BTreeSet<String>>,
     /// The rule that blocks the most consumers, or else one that disables providers. Its consumers are not set.
-    pub(crate) cause: Option<BlockingRule>,
+    pub cause: Option<BlockingRule>,
     /// Whether there was no time yet to try the rules.
-    pub(crate) is_pending: bool,
+    pub is_pending: bool,
 }
 
 /// Compares the present rules with planned ones, service by service.
-pub(crate) struct RuleComparison<'a> {
+pub struct RuleComparison<'a> {
     /// The only method to try.
     method: Option<&'a str>,
     deadline: Instant,
@@ -64,9 +65,9 @@ pub(crate) struct RuleComparison<'a> {
     not_evaluated: BTreeMap<UnevaluatedReason, usize>,
     callers: CallerEffects,
     /// Also counts the effect on a consumer that stands in.
-    pub(crate) has_effect: bool,
+    pub has_effect: bool,
     /// Whether a consumer will use `consistenthash`.
-    pub(crate) ignores_weights: bool,
+    pub ignores_weights: bool,
 }
 
 /// The parts of an explanation that a rule can change.
@@ -195,11 +196,7 @@ fn blocking_rule(explanation: &Explanation) -> Option<&str> {
 }
 
 /// Applies the present rules to the registered consumers. The first one is judged even after `deadline`.
-pub(crate) async fn evaluate(
-    service: &RoutedService,
-    rules: &RuleSource<'_>,
-    deadline: Instant,
-) -> ApiResult<RuleEvaluation> {
+pub async fn evaluate(service: &RoutedService, rules: &RuleSource<'_>, deadline: Instant) -> ApiResult<RuleEvaluation> {
     let registry = service.registry(rules);
     let methods = tried_methods(service, &[&registry]);
     let mut decision = RuleEvaluation::default();
@@ -249,7 +246,7 @@ fn loses_last_provider(before: &Explanation, after: &Explanation) -> bool {
 
 /// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all of them or set
 /// their weights to 0. One call is tried even after `deadline`.
-pub(crate) async fn strands_consumers(
+pub async fn strands_consumers(
     service: &RoutedService,
     drained: &RoutedService,
     rules: &RuleSource<'_>,
@@ -274,7 +271,7 @@ pub(crate) async fn strands_consumers(
 }
 
 impl<'a> RuleComparison<'a> {
-    pub(crate) fn new(method: Option<&'a str>, deadline: Instant) -> RuleComparison<'a> {
+    pub fn new(method: Option<&'a str>, deadline: Instant) -> RuleComparison<'a> {
         RuleComparison {
             method,
             deadline,
@@ -292,12 +289,12 @@ impl<'a> RuleComparison<'a> {
         }
     }
 
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         self.runs >= MAX_CONSUMERS || Instant::now() > self.deadline
     }
 
     /// Counts a service for which there is no time.
-    pub(crate) fn skip(&mut self, consumers: usize) {
+    pub fn skip(&mut self, consumers: usize) {
         self.services += 1;
         self.leave_out(UnevaluatedReason::Limit, consumers.max(1));
     }
@@ -308,7 +305,7 @@ impl<'a> RuleComparison<'a> {
         }
     }
 
-    pub(crate) async fn add(
+    pub async fn add(
         &mut self,
         service: &RoutedService,
         present: &RuleSource<'_>,
@@ -394,7 +391,7 @@ impl<'a> RuleComparison<'a> {
         true
     }
 
-    pub(crate) fn into_effect(self) -> ChangeEffect {
+    pub fn into_effect(self) -> ChangeEffect {
         let not_evaluated = self
             .not_evaluated
             .into_iter()
@@ -416,6 +413,18 @@ impl<'a> RuleComparison<'a> {
             callers,
             shares,
         }
+    }
+}
+
+impl RuleEvaluation {
+    /// The rule that blocks the most consumers, or else one that disables providers.
+    pub fn main_rule(&self) -> Option<&String> {
+        let blocking = self.blocked.iter().max_by_key(|(_, consumers)| consumers.len());
+        blocking.map(|(rule, _)| rule).or(self.disabled.values().next())
+    }
+
+    pub fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
+        self.disabled.get(&provider.address.to_string()).map(String::as_str)
     }
 }
 

@@ -26,10 +26,10 @@ const MIN_SHARE_WEIGHT: f64 = 100.0;
 
 /// The rules that carry out a rule template.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct RuleTemplatePlan {
+pub struct RuleTemplatePlan {
     /// The new texts by their keys. An empty text deletes its rule.
-    pub(crate) texts: BTreeMap<String, String>,
-    pub(crate) warnings: Vec<Message>,
+    pub texts: BTreeMap<String, String>,
+    pub warnings: Vec<Message>,
 }
 
 struct RuleTemplatePlanner<'a> {
@@ -42,7 +42,7 @@ struct RuleTemplatePlanner<'a> {
 }
 
 /// `services` are those that the request names, or those that its application provides.
-pub(crate) fn plan_rule_template<'a>(
+pub fn plan_rule_template<'a>(
     request: &'a ApplyRuleTemplate,
     services: &'a [RoutedService],
     rules: &'a RuleSource<'a>,

@@ -6,7 +6,7 @@ use orana_wire::rule::yaml::{self, YamlNode, YamlValue};
 
 /// A document, or a part of one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) enum RuleValue {
+pub enum RuleValue {
     /// A missing key, `null`, or a text that is no YAML.
     #[default]
     Absent,
@@ -16,7 +16,7 @@ pub(crate) enum RuleValue {
 }
 
 impl RuleValue {
-    pub(crate) fn parse(text: &str) -> RuleValue {
+    pub fn parse(text: &str) -> RuleValue {
         yaml::parse(text).map_or(RuleValue::Absent, |document| RuleValue::of(&document.root))
     }
 
@@ -60,7 +60,7 @@ impl RuleValue {
     }
 
     /// As in Dubbo, any value of `enabled` other than `true` is false.
-    pub(crate) fn is_disabled(&self) -> bool {
+    pub fn is_disabled(&self) -> bool {
         let enabled = self.get("enabled").text();
         enabled.is_some_and(|text| !text.eq_ignore_ascii_case("true"))
     }

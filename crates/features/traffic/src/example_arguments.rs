@@ -10,7 +10,7 @@ const MAX_FIELDS: usize = 5_000;
 /// A name is copied into each use of its type.
 const MAX_NAME_BYTES: usize = 200;
 
-pub(super) struct ExampleBuilder<'d> {
+pub(crate) struct ExampleBuilder<'d> {
     definitions: HashMap<&'d str, &'d Value>,
     /// The classes whose fields are being filled.
     open: Vec<&'d str>,
@@ -42,7 +42,7 @@ fn standard_example(class: &str) -> Option<Value> {
 
 impl<'d> ExampleBuilder<'d> {
     /// `types` is the field of that name.
-    pub(super) fn new(types: &'d Value) -> ExampleBuilder<'d> {
+    pub(crate) fn new(types: &'d Value) -> ExampleBuilder<'d> {
         let types = types.as_array().into_iter().flatten();
         ExampleBuilder {
             definitions: types.map(|definition| (type_name(definition), definition)).collect(),
@@ -52,7 +52,7 @@ impl<'d> ExampleBuilder<'d> {
     }
 
     /// An array with a value for each of these Java types.
-    pub(super) fn arguments(&mut self, types: &[String]) -> Value {
+    pub(crate) fn arguments(&mut self, types: &[String]) -> Value {
         types.iter().map(|name| self.example(name)).collect()
     }
 

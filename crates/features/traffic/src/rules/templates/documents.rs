@@ -6,9 +6,9 @@ use orana_api::message;
 use orana_core::ServiceKey;
 use orana_transport::{ApiError, ApiResult};
 
-use crate::traffic::rules::editor::{replace_items, set_field};
-use crate::traffic::rules::routed_service::{RuleSource, rule_subject};
-use crate::traffic::rules::value::RuleValue;
+use crate::rules::editor::{replace_items, set_field};
+use crate::rules::routed_service::{RuleSource, rule_subject};
+use crate::rules::value::RuleValue;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RuleKind {

@@ -14,7 +14,7 @@ const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
 
 /// Why the layout of a document allows no safe edit.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum EditRejection {
+pub enum EditRejection {
     Syntax { line: u32, reason: String },
     IndentedKeys,
     UnusualLineEndings,
@@ -35,7 +35,7 @@ impl fmt::Display for EditRejection {
 }
 
 impl EditRejection {
-    pub(crate) fn into_error(self, key: &str) -> ApiError {
+    pub fn into_error(self, key: &str) -> ApiError {
         ApiError::conflict(message!(
             RuleLayout,
             "cannot change `{key}`, because {reason}; edit its content instead",
@@ -75,7 +75,7 @@ fn indent_of(line: &str) -> &str {
 }
 
 /// Sets a top-level key to a scalar.
-pub(crate) fn set_field(text: &str, key: &str, value: &str) -> Result<String, EditRejection> {
+pub fn set_field(text: &str, key: &str, value: &str) -> Result<String, EditRejection> {
     let entries = entries(text)?;
     let new_line = format!("{key}: {value}");
     let mut lines: Vec<&str> = text.lines().collect();
@@ -177,7 +177,7 @@ fn without(items: &[RuleValue], others: &[RuleValue]) -> Vec<RuleValue> {
 
 /// Undoes the change from `before` to `after` in `present`, and keeps the later changes of other items.
 /// `None` if the change concerns more than items, or if a later change concerns the same ones.
-pub(crate) fn revert_items(before: &str, after: &str, present: &str) -> Option<String> {
+pub fn revert_items(before: &str, after: &str, present: &str) -> Option<String> {
     let mut old_document = RuleValue::parse(before);
     let mut new_document = RuleValue::parse(after);
     let mut present_document = RuleValue::parse(present);

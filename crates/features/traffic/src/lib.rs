@@ -1,5 +1,7 @@
 //! Dubbo rules, dry runs, test calls and call statistics.
 
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
 mod cautions;
 mod example_arguments;
 mod prometheus_targets;
@@ -21,11 +23,17 @@ use orana_sites::Sites;
 use self::rules::RuleCache;
 use self::statistics::prometheus::largest_value;
 
-pub(crate) use cautions::{cautions, hidden_application_caution};
-pub use statistics::serve_monitor;
-pub(crate) use statistics::{
-    CallRates, CallTotals, GroupBy, RateCache, SeriesQuery, SeriesStore, is_monitor_interface,
+pub use cautions::{cautions, hidden_application_caution};
+pub use rules::{
+    DRY_RUN_TIME, EditRejection, PlacedClause, ROUTING_KINDS, RoutedConsumer, RoutedProvider, RoutedService,
+    RoutedShare, RuleComparison, RuleEvaluation, RuleIndex, RuleRevisions, RuleTemplatePlan, RuleValue, ServiceClauses,
+    StoredRule, clauses, describe_consumer_name, dry_run, governs, legacy_rules, plan_rule_template, revert_items,
+    routed_shares, rule_subject, rule_subject_of, set_field, subscriber_name, unresponsive_consumers,
+    warn_of_unknown_methods,
 };
+pub use statistics::{CallRates, CallTotals, ErrorJump, GroupBy, is_monitor_interface, serve_monitor};
+pub(crate) use statistics::{RateCache, SeriesQuery, SeriesStore};
+pub use test_calls::methods_of;
 
 /// How often old call statistics are dropped, and the others are saved.
 const MAINTENANCE_INTERVAL: Duration = Duration::from_mins(1);

@@ -15,7 +15,7 @@ pub(super) fn start_of_minute(minute: u32) -> Timestamp {
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum GroupBy {
+pub enum GroupBy {
     Service,
     /// Names are `SERVICE METHOD`.
     Method,
@@ -107,7 +107,7 @@ impl GroupBy {
 
 /// Dubbo reports only sums and maxima, so there are no percentiles. Stored by position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(crate) struct CallTotals {
+pub struct CallTotals {
     pub(crate) calls: u64,
     pub(super) elapsed_ms: u64,
     pub(super) errors: u32,
@@ -116,7 +116,7 @@ pub(crate) struct CallTotals {
 }
 
 impl CallTotals {
-    pub(crate) fn add(&mut self, other: &CallTotals) {
+    pub fn add(&mut self, other: &CallTotals) {
         self.calls = self.calls.saturating_add(other.calls);
         self.elapsed_ms = self.elapsed_ms.saturating_add(other.elapsed_ms);
         self.errors = self.errors.saturating_add(other.errors);
@@ -125,7 +125,7 @@ impl CallTotals {
     }
 
     /// The statistics of a period of this length.
-    pub(crate) fn describe(&self, minutes: u32) -> CallStatistics {
+    pub fn describe(&self, minutes: u32) -> CallStatistics {
         let ratio = |part: u64, whole: u64| (part as f64 / whole.max(1) as f64 * 1e5).round() / 1e5;
         CallStatistics {
             calls: Some(self.calls),

@@ -16,24 +16,24 @@ use super::value::RuleValue;
 /// Returns the text of the rule with this key, in the namespace of the service.
 pub(crate) type RuleSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
 
-pub(crate) struct RoutedService {
+pub struct RoutedService {
     pub(crate) key: ServiceKey,
-    pub(crate) providers: Vec<RoutedProvider>,
-    pub(crate) consumers: Vec<RoutedConsumer>,
+    pub providers: Vec<RoutedProvider>,
+    pub consumers: Vec<RoutedConsumer>,
     /// Its `override://` and `route://` entries.
     pub(crate) rule_urls: Vec<ServiceUrl>,
 }
 
-pub(crate) struct RoutedProvider {
+pub struct RoutedProvider {
     pub(crate) address: Address<'static>,
-    pub(crate) url: ServiceUrl,
+    pub url: ServiceUrl,
     /// Whether consumers have it in their lists.
-    pub(crate) is_listed: bool,
+    pub is_listed: bool,
     pub(crate) is_warming_up: bool,
 }
 
 #[derive(Clone)]
-pub(crate) struct RoutedConsumer {
+pub struct RoutedConsumer {
     /// `APPLICATION@HOST`.
     pub(crate) name: String,
     pub(crate) url: ServiceUrl,
@@ -42,7 +42,7 @@ pub(crate) struct RoutedConsumer {
 }
 
 /// `INTERFACE:VERSION:GROUP`, the beginning of the keys of the rules of a service.
-pub(crate) fn rule_subject(key: &ServiceKey) -> String {
+pub fn rule_subject(key: &ServiceKey) -> String {
     [
         key.interface(),
         key.version().unwrap_or_default(),
@@ -68,7 +68,7 @@ pub(crate) fn is_before_dubbo_27(release: &str) -> bool {
 
 /// The consumers of an interface that only subscribe, as `APPLICATION@HOST`; the application can be empty. With
 /// Nacos, Dubbo registers no consumer by default, and only Nacos has further namespaces.
-pub(crate) fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subscriber>]) -> BTreeSet<String> {
+pub fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subscriber>]) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for consumer in service.consumers(subscribers) {
         if let (None, Some(subscriber)) = (consumer.registered, consumer.subscriber)
@@ -80,13 +80,13 @@ pub(crate) fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subsc
     names
 }
 
-pub(crate) fn subscriber_name(subscriber: &Subscriber) -> String {
+pub fn subscriber_name(subscriber: &Subscriber) -> String {
     let application = subscriber.label.application.as_deref().unwrap_or_default();
     format!("{application}@{}", subscriber.address.ip().to_canonical())
 }
 
 /// Converts the key of an evaluated consumer, `APPLICATION@HOST` or `APPLICATION`, for a response.
-pub(crate) fn describe_consumer_name(name: &str) -> ConsumerName {
+pub fn describe_consumer_name(name: &str) -> ConsumerName {
     let (application, host) = name.rsplit_once('@').unwrap_or((name, ""));
     ConsumerName {
         application: application.to_owned(),
@@ -146,7 +146,7 @@ impl RoutedService {
     }
 
     /// Adds the result of [`unresponsive_consumers`].
-    pub(crate) fn with_consumers(mut self, names: &BTreeSet<String>) -> RoutedService {
+    pub fn with_consumers(mut self, names: &BTreeSet<String>) -> RoutedService {
         let added: Vec<_> = names.iter().map(|name| self.assumed_consumer(name)).collect();
         self.consumers.extend(added);
         self

@@ -9,7 +9,7 @@ use orana_kernel::paging::MAX_LISTED;
 
 use super::clauses;
 use super::index::governs;
-use crate::traffic::test_calls::methods_of;
+use crate::test_calls::methods_of;
 
 fn named_methods(key: &str, text: &str) -> BTreeSet<String> {
     let clauses = clauses::of_document(key, text);
@@ -38,7 +38,7 @@ fn known_methods<'a>(view: &View, services: impl Iterator<Item = &'a Service>) -
 }
 
 /// One warning for each such method. `services` are those that the caller sees.
-pub(crate) fn warn_of_unknown_methods(
+pub fn warn_of_unknown_methods(
     view: &View,
     services: &[Arc<Service>],
     rule: &ConfigId,

@@ -15,7 +15,7 @@ use orana_member::wall_time;
 
 use super::query::{minute_of, start_of_minute};
 use super::{CallTotals, GroupBy, INCOMPLETE_MINUTES, SeriesQuery, service};
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 /// The minutes that count as the present, besides the running one.
 const RECENT_MINUTES: u32 = INCOMPLETE_MINUTES + 1;
@@ -29,17 +29,17 @@ const MIN_FACTOR: f64 = 3.0;
 const MAX_METHODS: usize = 20;
 
 /// A service whose calls fail much more often than before.
-pub(crate) struct ErrorJump {
+pub struct ErrorJump {
     /// The id of the service.
-    pub(crate) service: String,
-    pub(crate) namespace: String,
+    pub service: String,
+    pub namespace: String,
     /// `None` if several methods fail. The shares are then those of these methods together.
-    pub(crate) method: Option<String>,
+    pub method: Option<String>,
     /// From 0 to 1.
-    pub(crate) error_share: f64,
+    pub error_share: f64,
     /// The share before the jump.
-    pub(crate) usual_share: f64,
-    pub(crate) since: Timestamp,
+    pub usual_share: f64,
+    pub since: Timestamp,
 }
 
 struct MethodJump {
@@ -113,7 +113,7 @@ fn describe(service: &Service, methods: &[(String, MethodJump)]) -> ErrorJump {
 
 impl Traffic {
     /// The jumps in the services that the caller may see, in one namespace or in all.
-    pub(crate) async fn error_jumps(self: &Arc<Self>, caller: &Caller, namespace: Option<&str>) -> Vec<ErrorJump> {
+    pub async fn error_jumps(self: &Arc<Self>, caller: &Caller, namespace: Option<&str>) -> Vec<ErrorJump> {
         if !service::is_offered(self) {
             return Vec::new();
         }

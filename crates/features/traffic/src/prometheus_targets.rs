@@ -26,7 +26,7 @@ use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
-use crate::traffic::Traffic;
+use crate::Traffic;
 use labels::LabelSet;
 
 /// The services that a caller may read.

@@ -22,7 +22,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::chart_scope::ChartScope;
 use super::query::{minute_of, start_of_minute};
 use super::{GroupBy, INCOMPLETE_MINUTES, SeriesQuery, store};
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 const MAX_POINTS: u32 = 300;
 const DEFAULT_SPAN_MINUTES: u32 = 60;

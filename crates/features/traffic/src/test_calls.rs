@@ -19,8 +19,8 @@ use orana_transport::{ApiError, ApiResult};
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::example_arguments::ExampleBuilder;
-use crate::traffic::Traffic;
+use crate::Traffic;
+use crate::example_arguments::ExampleBuilder;
 
 const MAX_RESULT_BYTES: usize = 1 << 20;
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -50,7 +50,7 @@ fn read_definition(view: &View, service: &Service, application: &str) -> ApiResu
 }
 
 /// The methods of a service, with their types if a provider has published its definition.
-pub(crate) fn methods_of(view: &View, service: &Service) -> ApiResult<Vec<ServiceMethod>> {
+pub fn methods_of(view: &View, service: &Service) -> ApiResult<Vec<ServiceMethod>> {
     if service.id.key().is_none() {
         return Ok(Vec::new());
     }

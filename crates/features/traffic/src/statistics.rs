@@ -25,12 +25,13 @@ use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
-use crate::traffic::Traffic;
+use crate::Traffic;
 use query::{SeriesPoint, minute_of};
 
-pub(crate) use query::{CallTotals, GroupBy, SeriesQuery};
-pub(crate) use service::is_monitor_interface;
-pub use service::serve_monitor;
+pub use jumps::ErrorJump;
+pub(crate) use query::SeriesQuery;
+pub use query::{CallTotals, GroupBy};
+pub use service::{is_monitor_interface, serve_monitor};
 pub(crate) use store::SeriesStore;
 
 /// Each application reports once a minute by its own clock, so this many minutes are incomplete.
@@ -49,14 +50,14 @@ struct Statistics {
 /// The calls of the last complete minute, for the rows of a list. They come from the reports only, so that no
 /// list waits for Prometheus.
 #[derive(Clone, Default)]
-pub(crate) struct CallRates(Arc<PointsByName>);
+pub struct CallRates(Arc<PointsByName>);
 
 /// The latest rates of each grouping, with the end of the time in which all viewers share them.
 #[derive(Default)]
 pub(crate) struct RateCache(Mutex<BTreeMap<GroupBy, (CallRates, Instant)>>);
 
 impl CallRates {
-    pub(crate) async fn read(traffic: &Traffic, by: GroupBy) -> CallRates {
+    pub async fn read(traffic: &Traffic, by: GroupBy) -> CallRates {
         if !service::is_offered(traffic) {
             return CallRates::default();
         }
@@ -85,19 +86,19 @@ impl CallRates {
     }
 
     /// The calls of a service, an application, or a caller and a service.
-    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<&CallTotals> {
+    pub fn get(&self, namespace: &str, name: &str) -> Option<&CallTotals> {
         self.0.get(&format!("{namespace} {name}"))?.values().next()
     }
 
     /// Like [`CallRates::get`], for a row.
-    pub(crate) fn in_namespace(&self, namespace: &str, name: &str) -> CallStatistics {
+    pub fn in_namespace(&self, namespace: &str, name: &str) -> CallStatistics {
         self.get(namespace, name)
             .map(|totals| totals.describe(1))
             .unwrap_or_default()
     }
 
     /// The calls of an address, if the rates were read by host.
-    pub(crate) fn of(&self, address: &str) -> CallStatistics {
+    pub fn of(&self, address: &str) -> CallStatistics {
         let totals = self.0.get(address).and_then(|points| points.values().next());
         totals.map(|totals| totals.describe(1)).unwrap_or_default()
     }
@@ -142,7 +143,7 @@ impl Traffic {
 
     /// The calls of the last minute at a host or an address. `None` if it has not reported for an hour, or if a
     /// member that may have its latest reports is silent.
-    pub(crate) async fn calls_at(&self, address: &str) -> Option<u64> {
+    pub async fn calls_at(&self, address: &str) -> Option<u64> {
         let now = minute_of(wall_time());
         let query = SeriesQuery {
             host: Some(address.to_owned()),

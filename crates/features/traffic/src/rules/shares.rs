@@ -12,18 +12,18 @@ use super::tried_methods::tried_methods;
 
 /// What the consumers make of one provider.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct RoutedShare {
+pub struct RoutedShare {
     /// The highest present weight that a consumer gives it.
-    pub(crate) weight: u32,
+    pub weight: u32,
     /// The same after its warm-up.
-    pub(crate) full_weight: u32,
+    pub full_weight: u32,
     /// From 0 to 1.
-    pub(crate) share: f64,
+    pub share: f64,
 }
 
 /// The providers that a consumer reaches with a method that no rule names, by address. Each consumer counts
 /// equally. The first one is tried even after `deadline`.
-pub(crate) async fn routed_shares(
+pub async fn routed_shares(
     service: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,

@@ -77,7 +77,7 @@ fn are_too_large(items: &[OverrideItem<'_>]) -> bool {
 }
 
 /// Whether the copies of a rule would be too large.
-pub(crate) fn has_too_many_copies(text: &str) -> bool {
+pub fn has_too_many_copies(text: &str) -> bool {
     are_too_large(&OverrideItem::all(&RuleValue::parse(text)))
 }
 
@@ -125,7 +125,7 @@ fn copies(service: &ServiceKey, category: &str, document: &RuleValue) -> Vec<Ser
 
 /// The writes that make the copies of a rule agree with its new text. Only ZooKeeper clients need them, so only
 /// the namespace `public` has any.
-pub(crate) fn update_copies(view: &View, id: &ConfigId, text: &str) -> Vec<WriteOp> {
+pub fn update_copies(view: &View, id: &ConfigId, text: &str) -> Vec<WriteOp> {
     let state = view.records().unfiltered_state(Exception::LegacyRuleCopies);
     let key = id.dubbo_key();
     let (subject, kind) = rule_subject_of(&key);

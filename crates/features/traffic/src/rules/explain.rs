@@ -21,7 +21,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::clause_origins::ServiceClauses;
 use super::dry_run;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 /// The registered consumer with this name or application, or else one that stands in.
 fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {

@@ -8,7 +8,7 @@ use orana_state::audit::AuditEntry;
 use orana_state::{Address, drain};
 
 use super::SeriesQuery;
-use crate::traffic::rules::{governs, rule_subject_of};
+use crate::rules::{governs, rule_subject_of};
 
 /// The service, host or application of a chart, with the services that it involves now.
 pub(super) struct ChartScope {
@@ -75,12 +75,11 @@ impl ChartScope {
 #[cfg(test)]
 mod tests {
     use orana_core::Timestamp;
-    use orana_core::audit::AuditEvent;
+    use orana_core::audit::{AuditEvent, DrainId};
     use orana_state::Zxid;
     use orana_state::audit::AuditNote;
 
     use super::*;
-    use crate::deployments::drain_id;
 
     fn rule_write(data_id: &str) -> AuditEntry {
         let path = format!("/dubbo/config/dubbo/{data_id}");
@@ -103,6 +102,13 @@ mod tests {
             note: AuditNote::new(event, None),
             canaries: Vec::new(),
             configs: Vec::new(),
+        }
+    }
+
+    fn drain_id(address: &str) -> DrainId {
+        DrainId {
+            address: address.to_owned(),
+            namespace: None,
         }
     }
 

@@ -15,7 +15,7 @@ use orana_transport::ApiError;
 use orana_wire::dubbo::url::{DecodedUrl, JavaPackage};
 
 use super::report_namespace::ReportNamespaces;
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 const INTERFACES: [(JavaPackage, &str); 2] = [
     (JavaPackage::Apache, "org.apache.dubbo.monitor.MonitorService"),
@@ -32,7 +32,7 @@ struct MonitorService {
 }
 
 /// Whether the server registers itself as a provider of this interface.
-pub(crate) fn is_monitor_interface(interface: &str) -> bool {
+pub fn is_monitor_interface(interface: &str) -> bool {
     INTERFACES.iter().any(|(_, name)| *name == interface)
 }
 

@@ -31,8 +31,8 @@ const URL_SCOPE: [&str; 9] = [
 ];
 
 /// A clause with its place.
-pub(crate) struct PlacedClause {
-    pub(crate) clause: RuleClause,
+pub struct PlacedClause {
+    pub clause: RuleClause,
     /// How the explanations of the SDK name it.
     marks: Vec<String>,
 }
@@ -57,7 +57,7 @@ impl PlacedClause {
 }
 
 /// The first clauses of a document. A text without any has one of the kind `Other`.
-pub(crate) fn of_document(key: &str, text: &str) -> Vec<PlacedClause> {
+pub fn of_document(key: &str, text: &str) -> Vec<PlacedClause> {
     let Ok(document) = yaml::parse(text) else {
         return vec![PlacedClause::new(key, true, RuleAction::Other, Vec::new())];
     };
@@ -146,7 +146,7 @@ fn of_url(url: &ServiceUrl) -> PlacedClause {
 }
 
 /// The clauses that the first text of a document has and the second one lacks, apart from those of the kind `Other`.
-pub(crate) fn surplus(key: &str, text: &str, other: &str) -> Vec<RuleAction> {
+pub fn surplus(key: &str, text: &str, other: &str) -> Vec<RuleAction> {
     let others = of_document(key, other);
     let actions = of_document(key, text).into_iter().map(|placed| placed.clause.action);
     let is_known = |action: &RuleAction| others.iter().any(|placed| placed.clause.action == *action);
@@ -156,7 +156,7 @@ pub(crate) fn surplus(key: &str, text: &str, other: &str) -> Vec<RuleAction> {
 }
 
 /// The providers to which these clauses give a weight. They register that weight as their own.
-pub(crate) fn weighted_addresses(clauses: &[PlacedClause]) -> BTreeSet<String> {
+pub fn weighted_addresses(clauses: &[PlacedClause]) -> BTreeSet<String> {
     let mut addresses = BTreeSet::new();
     for placed in clauses.iter().filter(|placed| placed.clause.enabled) {
         if let RuleAction::Weights { groups } = &placed.clause.action {

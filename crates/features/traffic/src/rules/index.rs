@@ -21,16 +21,16 @@ use super::routed_service::{
     RoutedConsumer, RoutedProvider, RoutedService, is_before_dubbo_27, rule_subject, unresponsive_consumers,
 };
 use super::value::RuleValue;
-use crate::traffic::Traffic;
+use crate::Traffic;
 
 /// The ends of the keys of the rules that change what a consumer reaches.
-pub(crate) const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
+pub const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-router"];
 /// The directories of an interface with rules that are URLs.
 const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 /// Overrides of these parameters change how a provider is called, but never whether it can be.
 const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
 
-pub(crate) struct RuleIndex {
+pub struct RuleIndex {
     pub(super) state: State,
     documents: Arc<RuleDocuments>,
 }
@@ -50,11 +50,11 @@ struct RuleDocuments {
 #[derive(Default)]
 pub(crate) struct RuleCache(Mutex<Option<(u64, Arc<RuleDocuments>)>>);
 
-pub(crate) struct StoredRule {
-    pub(crate) id: ConfigId,
-    pub(crate) text: Arc<str>,
+pub struct StoredRule {
+    pub id: ConfigId,
+    pub text: Arc<str>,
     /// What the text alone says about the state of the rule, once a request has parsed it.
-    pub(crate) state_of_text: OnceLock<RuleState>,
+    pub state_of_text: OnceLock<RuleState>,
     /// Likewise, the result of [`only_tunes_calls`].
     only_tunes_calls: OnceLock<bool>,
     changed: i64,
@@ -62,15 +62,15 @@ pub(crate) struct StoredRule {
 
 /// The last changes of the rules of a service. They differ after any change, creation or deletion.
 #[derive(PartialEq, Eq)]
-pub(crate) struct RuleRevisions(Vec<i64>);
+pub struct RuleRevisions(Vec<i64>);
 
 /// The application or the service in the key of a rule, and the kind of the rule.
-pub(crate) fn rule_subject_of(key: &str) -> (&str, &str) {
+pub fn rule_subject_of(key: &str) -> (&str, &str) {
     key.rsplit_once('.').unwrap_or_default()
 }
 
 /// Whether the providers or consumers of a service read this rule.
-pub(crate) fn governs(rule: &ConfigId, service: &Service) -> bool {
+pub fn governs(rule: &ConfigId, service: &Service) -> bool {
     if service.kind != ServiceKind::Interface || service.id.namespace != rule.namespace {
         return false;
     }
@@ -144,12 +144,12 @@ impl RuleCache {
 }
 
 impl RuleIndex {
-    #[cfg(test)]
-    pub(crate) fn read(state: State) -> RuleIndex {
+    /// The index of a state, without the cache that [`Traffic::rule_index`] shares among requests.
+    pub fn read(state: State) -> RuleIndex {
         RuleCache::default().index(state, 0)
     }
 
-    pub(crate) fn all(&self) -> impl Iterator<Item = &StoredRule> {
+    pub fn all(&self) -> impl Iterator<Item = &StoredRule> {
         self.documents
             .rules
             .values()
@@ -158,7 +158,7 @@ impl RuleIndex {
     }
 
     /// The rules that cannot be read.
-    pub(crate) fn corrupt(&self) -> &[CorruptRecord] {
+    pub fn corrupt(&self) -> &[CorruptRecord] {
         &self.documents.corrupt
     }
 
@@ -181,7 +181,7 @@ impl RuleIndex {
     }
 
     /// Returns the text of each rule in a namespace.
-    pub(crate) fn texts(&self, namespace: &str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
+    pub fn texts(&self, namespace: &str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
         let rules = self.documents.rules.get(namespace);
         move |key| {
             let text = &rules?.get(key)?.text;
@@ -213,7 +213,7 @@ impl RuleIndex {
     }
 
     /// The keys of the rules of a service and of the applications that provide it.
-    pub(crate) fn keys_for(&self, service: &Service) -> Vec<String> {
+    pub fn keys_for(&self, service: &Service) -> Vec<String> {
         if service.kind == ServiceKind::Plain {
             return Vec::new();
         }
@@ -222,7 +222,7 @@ impl RuleIndex {
     }
 
     /// `None` if no rule can change what the consumers of the service reach.
-    pub(crate) fn revisions_for(&self, service: &Service) -> Option<RuleRevisions> {
+    pub fn revisions_for(&self, service: &Service) -> Option<RuleRevisions> {
         if service.kind != ServiceKind::Interface {
             return None;
         }
@@ -233,7 +233,7 @@ impl RuleIndex {
     }
 
     /// Whether the rules of a service may block a consumer or disable a provider, which only a dry run can tell.
-    pub(crate) fn may_exclude_providers(&self, service: &Service) -> bool {
+    pub fn may_exclude_providers(&self, service: &Service) -> bool {
         let only_tunes = |rule: &&StoredRule| {
             let decide = || only_tunes_calls(&rule.id.dubbo_key(), &rule.text);
             *rule.only_tunes_calls.get_or_init(decide)
@@ -259,7 +259,7 @@ impl RuleIndex {
     }
 
     /// The service as the code of its consumers sees it; `None` unless it is a Dubbo interface.
-    pub(crate) fn routed(&self, service: &Service, now: Timestamp) -> Option<RoutedService> {
+    pub fn routed(&self, service: &Service, now: Timestamp) -> Option<RoutedService> {
         let key = service.id.key()?;
         let providers = service.providers().map(|provider| {
             let health = provider.health(now);
@@ -293,7 +293,7 @@ impl RuleIndex {
 }
 
 impl Traffic {
-    pub(crate) async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
+    pub async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
         let state = view.records().unfiltered_state(Exception::RuleIndex).clone();
         let config_changes = view.config_changes;
         self.blocking(move |traffic| Ok(Arc::new(traffic.rules.index(state, config_changes))))
@@ -301,7 +301,7 @@ impl Traffic {
     }
 
     /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
-    pub(crate) async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
+    pub async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
         let routed = book.routed(service, wall_time())?;
         let report = self.kernel.subscribers([service], 0).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);

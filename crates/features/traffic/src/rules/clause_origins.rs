@@ -18,7 +18,7 @@ use super::routed_service::RoutedService;
 const MAX_SEARCHED_BYTES: usize = 256 << 10;
 
 /// The clauses of all rules that can apply to one service.
-pub(crate) struct ServiceClauses<'a> {
+pub struct ServiceClauses<'a> {
     book: &'a RuleIndex,
     namespace: &'a NamespaceId,
     service: &'a RoutedService,
@@ -52,11 +52,7 @@ pub(crate) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
 }
 
 impl<'a> ServiceClauses<'a> {
-    pub(crate) fn read(
-        book: &'a RuleIndex,
-        namespace: &'a NamespaceId,
-        service: &'a RoutedService,
-    ) -> ServiceClauses<'a> {
+    pub fn read(book: &'a RuleIndex, namespace: &'a NamespaceId, service: &'a RoutedService) -> ServiceClauses<'a> {
         let texts = book.texts(namespace);
         let mut clauses = clauses::of_urls(&service.rule_urls);
         for subject in service.rule_subjects() {
@@ -76,13 +72,13 @@ impl<'a> ServiceClauses<'a> {
     }
 
     /// Those that are registered as URLs.
-    pub(crate) fn of_urls(&self) -> Vec<RuleClause> {
+    pub fn of_urls(&self) -> Vec<RuleClause> {
         let all = self.clauses.iter().map(|placed| &placed.clause);
         all.filter(|clause| clause.key.is_empty()).cloned().collect()
     }
 
     /// The providers to which a rule gives a weight.
-    pub(crate) fn weighted_addresses(&self) -> BTreeSet<String> {
+    pub fn weighted_addresses(&self) -> BTreeSet<String> {
         clauses::weighted_addresses(&self.clauses)
     }
 
@@ -93,7 +89,7 @@ impl<'a> ServiceClauses<'a> {
     }
 
     /// Describes the rule in a verdict, without its consumers.
-    pub(crate) fn blocking_rule(&self, rule: &str) -> BlockingRule {
+    pub fn blocking_rule(&self, rule: &str) -> BlockingRule {
         let mut blocking = BlockingRule {
             rule: rule.to_owned(),
             ..BlockingRule::default()
