@@ -204,12 +204,15 @@ async fn run_until_shutdown(
         }
     }
     if member.has_other_members() {
-        tasks.spawn_once("config-preload", preload::load_in_background(operations, preloaded));
+        tasks.spawn_once(
+            "config-preload",
+            preload::load_in_background(adapters.configs.clone(), adapters.system.clone(), preloaded),
+        );
     } else {
         // Before the `ready` line, so that the first client of a test finds them.
         tokio::select! {
             biased;
-            loaded = Box::pin(preload::load(operations, preloaded)) => loaded?,
+            loaded = Box::pin(preload::load(adapters.configs.clone(), adapters.system.clone(), preloaded)) => loaded?,
             error = stop_on_failure(&member, &tasks) => return Err(error),
             () = &mut shutdown => return Ok(()),
         }

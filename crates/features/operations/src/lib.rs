@@ -32,7 +32,7 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
-pub use configs::ConfigPreload;
+pub use configs::{ConfigPreload, Configs};
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -6,10 +6,6 @@ use orana_access::{FairQueue, StreamLimit};
 
 /// The queues of one server, each with one lane per [`Caller::name`].
 pub(crate) struct OperationLimits {
-    /// Concurrent saves would all pass the draft quota before the first one is applied.
-    pub(crate) draft_saves: FairQueue,
-    /// An import, export, clone or comparison holds several copies of its configs in memory.
-    pub(crate) transfers: FairQueue,
     /// Describing an entry compares two versions line by line, which can take tens of megabytes.
     pub(crate) audit_reads: FairQueue,
     /// Open streams of the audit log. Further requests get a 503.
@@ -23,8 +19,6 @@ pub(crate) struct OperationLimits {
 impl Default for OperationLimits {
     fn default() -> OperationLimits {
         OperationLimits {
-            draft_saves: FairQueue::new(1),
-            transfers: FairQueue::new(2),
             audit_reads: FairQueue::new(2),
             audit_streams: StreamLimit::new(32),
             topic_streams: StreamLimit::new(500),

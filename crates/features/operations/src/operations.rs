@@ -15,7 +15,7 @@ use orana_sites::Sites;
 use orana_traffic::Traffic;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::configs::ConfigTableCache;
+use crate::configs::Configs;
 use crate::deployments::{Deregistrations, DrainObservations};
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
@@ -61,6 +61,8 @@ pub struct Operations {
     pub(crate) sites: Arc<Sites>,
     /// TEMPORARY
     pub traffic: Arc<Traffic>,
+    /// TEMPORARY
+    pub configs: Arc<Configs>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -76,7 +78,6 @@ pub struct Operations {
     pub(crate) deregistrations: Arc<Deregistrations>,
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
-    pub(crate) config_tables: ConfigTableCache,
     pub(crate) last_changes: Arc<LastChanges>,
     pub(crate) limits: OperationLimits,
 }
@@ -87,6 +88,7 @@ impl Operations {
         kernel: Arc<Kernel>,
         sites: Arc<Sites>,
         traffic: Arc<Traffic>,
+        configs: Arc<Configs>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
@@ -104,12 +106,12 @@ impl Operations {
             deregistrations: Arc::default(),
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
-            config_tables: ConfigTableCache::default(),
             last_changes: Arc::default(),
             limits: OperationLimits::default(),
             kernel,
             sites,
             traffic,
+            configs,
             catalog,
             access,
             config,
@@ -149,9 +151,6 @@ impl Operations {
             }
         });
         system.spawn(tasks, "webhooks", self, Operations::send_webhooks);
-        tasks.spawn_restarting("rollouts", self, |operations| async move {
-            operations.drive_rollouts().await;
-        });
         tasks.spawn_restarting("readiness-gates", self, |operations| async move {
             operations.open_gates().await;
         });

@@ -3,11 +3,8 @@
 
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use orana_access::Caller;
 use orana_access::Role::{Admin, Operator, Reader, Viewer};
-use orana_api::configs::MAX_CONFIG_BYTES;
-use orana_api::transfers::MAX_IMPORT_BYTES;
 use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::Secret;
 use orana_transport::ApiError;
@@ -22,7 +19,7 @@ impl Operations {
     pub fn routes(self: &Arc<Self>) -> Routes {
         let mut router = Routes::default();
         for add_topic in [
-            inventory, drains, configs, rollouts, changes, monitoring, incidents, accounts, namespaces, sites,
+            inventory, drains, rollouts, changes, monitoring, incidents, accounts, namespaces, sites,
         ] {
             router = add_topic(router, self);
         }
@@ -88,60 +85,8 @@ fn drains(router: Routes, on: &Arc<Operations>) -> Routes {
         .add(on, route(Operator, Operations::release_suspects))
 }
 
-fn configs(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(on, route(Viewer, Operations::list_rules).rows(|list| list.rules))
-        .add(
-            on,
-            route(RoleButNoGuest(Viewer), Operations::list_configs).rows(|list| list.configs),
-        )
-        .add(
-            on,
-            route(RoleButNoGuest(Viewer), Operations::get_config).head(|config| ResponseHead {
-                etag: Some(config.etag.clone()),
-                ..ResponseHead::default()
-            }),
-        )
-        .add(
-            on,
-            route(Operator, Operations::put_config)
-                .or_status(StatusCode::CREATED)
-                .head(|written| ResponseHead {
-                    has_other_status: written.created,
-                    etag: Some(written.etag.clone()),
-                    session_token: None,
-                }),
-        )
-        .add(on, route(Operator, Operations::delete_config))
-        .add(on, route(Operator, Operations::delete_configs))
-        .add(on, route(Operator, Operations::restore_version))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::list_listeners))
-        .add(on, route(Operator, Operations::start_canary_release))
-        .add(on, route(Operator, Operations::end_canary_release))
-        .add(on, route(Operator, Operations::promote_canary_release))
-        .add(
-            on,
-            route(RoleButNoGuest(Viewer), Operations::list_versions).rows(|list| list.versions),
-        )
-        .add(on, route(RoleButNoGuest(Viewer), Operations::get_version))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::diff_versions))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::get_draft))
-        .add(on, route(Operator, Operations::put_draft))
-        .add(on, route(Operator, Operations::delete_draft))
-}
-
 fn rollouts(router: Routes, on: &Arc<Operations>) -> Routes {
     router
-        .add(
-            on,
-            route(Operator, Operations::start_rollout).body_limit(2 * MAX_CONFIG_BYTES),
-        )
-        .add(on, route(RoleButNoGuest(Viewer), Operations::get_rollout))
-        .add(on, route(Operator, Operations::change_rollout))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::list_rollouts))
-        .add(on, route(Viewer, Operations::list_rollout_policies))
-        .add(on, route(Operator, Operations::set_rollout_policy))
-        .add(on, route(Operator, Operations::delete_rollout_policy))
         .add(on, route(Viewer, Operations::list_gates))
         .add(on, route(Operator, Operations::set_gate))
         .add(on, route(Operator, Operations::delete_gate))
@@ -154,10 +99,6 @@ fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
             on,
             route(RoleButNoGuest(Viewer), Operations::list_changes).rows(|list| list.changes),
         )
-        .add(on, route(Operator, Operations::apply_rule_template).creates())
-        .add(on, route(Operator, Operations::switch_rule))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::get_change))
-        .add(on, route(Operator, Operations::undo_change))
         .add(
             on,
             route(RoleButNoGuest(Viewer), Operations::list_audit).rows(|list| list.entries),
@@ -286,13 +227,6 @@ fn namespaces(router: Routes, on: &Arc<Operations>) -> Routes {
         )
         .add(on, route(RoleEverywhere(Operator), Operations::change_namespace))
         .add(on, route(RoleEverywhere(Operator), Operations::delete_namespace))
-        .add(
-            on,
-            route(Operator, Operations::import_configs).body_limit(MAX_IMPORT_BYTES),
-        )
-        .add(on, route(Operator, Operations::export_configs))
-        .add(on, route(Operator, Operations::clone_configs))
-        .add(on, route(RoleButNoGuest(Viewer), Operations::compare_namespaces))
 }
 fn sites(router: Routes, on: &Arc<Operations>) -> Routes {
     router

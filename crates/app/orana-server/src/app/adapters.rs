@@ -13,7 +13,7 @@ use orana_core::Timestamp;
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{ClientPort, Configs, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -41,6 +41,7 @@ pub(super) struct Adapters {
     pub(super) system: SystemCaller,
     pub(super) sites: Arc<Sites>,
     pub(super) traffic: Arc<Traffic>,
+    pub(super) configs: Arc<Configs>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -129,10 +130,12 @@ impl Adapters {
             prometheus: config.prometheus.clone(),
         };
         let traffic = Traffic::new(kernel.clone(), sites.clone(), settings);
+        let configs = Configs::new(kernel.clone(), traffic.clone());
         let operations = Operations::new(
             kernel.clone(),
             sites.clone(),
             traffic.clone(),
+            configs.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
@@ -140,6 +143,7 @@ impl Adapters {
         );
         sites.spawn_tasks(&system, tasks);
         traffic.spawn_tasks(&system, tasks);
+        configs.spawn_tasks(&system, tasks);
         operations.spawn_tasks(&system, tasks);
         let instances = InstanceApi::new(
             catalog.clone(),
@@ -160,6 +164,7 @@ impl Adapters {
             system,
             sites,
             traffic,
+            configs,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -198,6 +203,7 @@ impl Adapters {
             .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
             .mount(self.sites.routes(), Some(&check))
             .mount(self.traffic.routes(), Some(&check))
+            .mount(self.configs.routes(), Some(&check))
             .mount(self.operations.routes(), Some(&check))
             .finish();
 

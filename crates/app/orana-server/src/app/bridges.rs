@@ -31,7 +31,7 @@ impl NacosFeatures for Bridges {
         caller: &'a Caller,
         request: ImportConfigs,
     ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
-        Box::pin(async move { Ok(self.0.import_configs(caller, request).await?) })
+        Box::pin(async move { Ok(self.0.configs.import_configs(caller, request).await?) })
     }
 
     fn clone_configs<'a>(
@@ -39,7 +39,7 @@ impl NacosFeatures for Bridges {
         caller: &'a Caller,
         request: CloneConfigs,
     ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
-        Box::pin(async move { Ok(self.0.clone_configs(caller, request).await?) })
+        Box::pin(async move { Ok(self.0.configs.clone_configs(caller, request).await?) })
     }
 
     fn prometheus_targets<'a>(

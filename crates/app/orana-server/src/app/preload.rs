@@ -8,7 +8,8 @@ use std::time::Duration;
 use orana_api::ProblemCode;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::DEFAULT_GROUP;
-use orana_operations::{ConfigPreload, Operations};
+use orana_kernel::SystemCaller;
+use orana_operations::{ConfigPreload, Configs};
 use orana_transport::ApiResult;
 
 use super::ServerError;
@@ -78,9 +79,13 @@ fn report(source: &Path, parsed: ApiResult<ConfigPreload>) -> io::Result<ConfigP
 }
 
 /// Waits for a quorum. The members of a cluster can do this at the same time, and the first one writes.
-pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) -> Result<(), ServerError> {
+pub(super) async fn load(
+    configs: Arc<Configs>,
+    system: SystemCaller,
+    preloads: Vec<ConfigPreload>,
+) -> Result<(), ServerError> {
     for preload in preloads {
-        while let Err(error) = operations.preload_configs(&preload).await {
+        while let Err(error) = configs.preload_configs(&system, &preload).await {
             if !matches!(error.code(), ProblemCode::Unavailable | ProblemCode::PreconditionFailed) {
                 return Err(ServerError::LoadConfigs(error.to_string()));
             }
@@ -92,8 +97,8 @@ pub(super) async fn load(operations: Arc<Operations>, preloads: Vec<ConfigPreloa
 }
 
 /// For a member of a cluster, which must serve its clients also while it has no quorum.
-pub(super) async fn load_in_background(operations: Arc<Operations>, preloads: Vec<ConfigPreload>) {
-    if let Err(error) = load(operations, preloads).await {
+pub(super) async fn load_in_background(configs: Arc<Configs>, system: SystemCaller, preloads: Vec<ConfigPreload>) {
+    if let Err(error) = load(configs, system, preloads).await {
         tracing::error!(%error, "the server runs without these configurations");
     }
 }

@@ -16,14 +16,13 @@ use orana_api::configs::{
 };
 use orana_api::{Message, TextList, message};
 use orana_catalog::{
-    Access, AttributePatch, Audience, Author, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience,
-    Version, View, describe_protocol_kind, text_of,
+    Access, AttributePatch, Audience, CanaryRelease, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience, Version,
+    View, describe_protocol_kind, text_of,
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, Timestamp};
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{check_masks, mask_reason, sees_config_secrets};
-use orana_state::State;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult};
 
@@ -31,7 +30,7 @@ use super::editing::next_version;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::validation;
 use super::versions::{describe_current, etag};
-use crate::Operations;
+use crate::configs::Configs;
 
 const MAX_ADDRESSES: usize = 1_000;
 const MAX_LABEL_BYTES: usize = 256;
@@ -73,15 +72,10 @@ pub(super) fn open_since(config: &Config) -> Option<Timestamp> {
 }
 
 /// The canary releases that the caller may see, each with its start.
-pub(crate) fn open_canary_releases(
-    state: &State,
-    caller: &Caller,
-    namespace: Option<&str>,
-) -> Vec<(ConfigName, Timestamp)> {
-    let ids = ConfigId::with_canary_release(state, namespace);
-    let visible = ids.iter().filter(|id| id.is_visible(&[], caller));
+pub(crate) fn open_canary_releases(view: &View, namespace: Option<&str>) -> Vec<(ConfigName, Timestamp)> {
+    let ids = view.configs_with_canary_release(namespace);
     // The list of configurations reports a record that cannot be read.
-    let configs = visible.filter_map(|id| Config::read(state, id).ok());
+    let configs = ids.iter().filter_map(|id| view.config(id).ok());
     // A rollout reports its own problems.
     configs
         .filter(|config| config.staged().is_none())
@@ -89,8 +83,8 @@ pub(crate) fn open_canary_releases(
         .collect()
 }
 
-pub(super) fn describe_release(state: &State, config: &Config, release: &CanaryRelease) -> api::CanaryRelease {
-    let entry = state.audit_entry(release.changed);
+pub(super) fn describe_release(view: &View, config: &Config, release: &CanaryRelease) -> api::CanaryRelease {
+    let entry = view.entry_of_release(release);
     let mut described = api::CanaryRelease {
         since: release.stored.modified_at,
         etag: etag(release.changed),
@@ -156,7 +150,7 @@ impl PlannedChange {
     }
 
     /// Warns of each canary release that the change ends, and of each whose clients it does not reach.
-    pub(super) fn report_canary_releases(&mut self, state: &State) -> ApiResult<()> {
+    pub(super) fn report_canary_releases(&mut self, view: &View) -> ApiResult<()> {
         let mut ended = BTreeSet::new();
         for write in &self.canary_writes {
             let is_lost = write.audience.as_ref().is_some_and(is_canary) && write.audience != self.promoted;
@@ -169,7 +163,7 @@ impl PlannedChange {
         }
         for write in &self.writes {
             let ends_release = self.promoted.is_some() || ended.contains(&write.id);
-            let config = Config::read(state, &write.id)?;
+            let config = view.config(&write.id)?;
             if !ends_release && config.staged().is_some() {
                 self.warnings.push(ends_rollout(&write.id));
             } else if !ends_release && open_release(&config).is_some() && write.after.is_none() {
@@ -315,23 +309,23 @@ pub(super) fn describe_each(
     described
 }
 
-impl Operations {
+impl Configs {
     /// Lists the clients of all members that follow a configuration.
     pub async fn list_listeners(self: &Arc<Self>, caller: &Caller, request: ListListeners) -> ApiResult<ListenerList> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = view.config(&id)?;
-        let latest = describe_current(view.state(), &config)?;
+        let latest = describe_current(&view, &config)?;
         drop(view);
-        let (listeners, unresponsive_members) = self.catalog.ask_for_listeners(&id).await;
+        let mut found = self.kernel.listeners(&[&config]).await;
         Ok(ListenerList {
             latest,
-            listeners: describe_each(&config, listeners, sees_config_secrets(caller, &id)),
-            incomplete: !unresponsive_members.is_empty(),
+            listeners: describe_each(&config, found.by_config.remove(0), sees_config_secrets(caller, &id)),
+            incomplete: !found.silent_members.is_empty(),
         })
     }
 
     pub(super) async fn describe_listeners(&self, caller: &Caller, config: &Config) -> Vec<ConfigListener> {
-        let listeners = self.catalog.config_listeners(&config.id).await;
+        let listeners = self.kernel.listeners_of(config).await;
         describe_each(config, listeners, sees_config_secrets(caller, &config.id))
     }
 
@@ -388,7 +382,7 @@ impl Operations {
             ..canary_write(&id, audience, Some(version))
         });
         let mut revision = view.config_revision();
-        let plan = plan_writes(view, caller, &writes)?;
+        let plan = plan_writes(view, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
             revision = self.kernel.commit_configs(caller, note, plan).await?.0;
@@ -410,7 +404,7 @@ impl Operations {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let config = view.config(&id)?;
         require_release(&config)?;
-        let plan = plan_writes(view, caller, &endings(&config))?;
+        let plan = plan_writes(view, &endings(&config))?;
         let mut receivers = self.describe_listeners(caller, &config).await;
         receivers.retain(|listener| listener.canary);
         let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
@@ -423,15 +417,10 @@ impl Operations {
     }
 }
 
-fn plan_writes(view: View, caller: &Caller, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
+fn plan_writes(view: View, writes: &[ConfigWrite]) -> ApiResult<ConfigPlan> {
     let mut plan = ConfigPlan::default();
     for write in writes {
-        plan.add(
-            view.state(),
-            &view.named_by_rule(&write.id),
-            Author::Client(caller),
-            write,
-        )?;
+        view.plan_write(&mut plan, write)?;
     }
     Ok(plan)
 }

@@ -1,7 +1,6 @@
 //! Applies rule templates, and shows and undoes changes.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
@@ -13,19 +12,18 @@ use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_member::wall_time;
-use orana_state::{Area, Zxid};
+use orana_state::{Record, Zxid};
 use orana_traffic::{RuleIndex, plan_rule_template};
-use orana_transport::{ApiError, ApiResult, shorten};
+use orana_transport::{ApiError, ApiResult};
 
 use super::audit_entries::describe_change;
 use super::editing::next_version;
+use super::expiry::{DueRevert, IdempotencyKey};
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::undo::{find_change, plan_undo};
 use super::versions::editable_text;
-use crate::Operations;
-use crate::expiry::Timer;
+use crate::configs::Configs;
 
-const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 /// A rule template is planned again if another client has changed one of its texts.
 const MAX_ATTEMPTS: usize = 16;
 const MAX_SERVICES: usize = 1_000;
@@ -171,7 +169,7 @@ fn change_details(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDet
             };
             write.describe(None, caller)
         });
-    let timer = Timer::all(view.state(), Area::Reverts)
+    let timer = DueRevert::all(view.records())
         .into_iter()
         .find(|timer| timer.created == id);
     Ok(ChangeDetails {
@@ -181,18 +179,17 @@ fn change_details(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDet
     })
 }
 
-impl Operations {
+impl Configs {
     /// Writes the rules for a rule template.
     pub async fn apply_rule_template(
         self: &Arc<Self>,
         caller: &Caller,
         request: ApplyRuleTemplate,
     ) -> ApiResult<ChangeResult> {
-        let user = caller.account().map_or("", |_| caller.name());
         let key = request
             .idempotency_key
             .as_ref()
-            .map(|key| shorten(&format!("{user} {key}")));
+            .map(|key| IdempotencyKey::name(caller, key));
         let options = ChangeOptions {
             method: request.method.clone().filter(|method| !method.is_empty()),
             sets_weights: matches!(request.template, RuleTemplateKind::Weight | RuleTemplateKind::Share)
@@ -203,7 +200,7 @@ impl Operations {
             let view = self.kernel.view(caller).await?;
             if let Some(earlier) = key
                 .as_ref()
-                .and_then(|key| view.state().record(Area::IdempotencyKeys, &[key]))
+                .and_then(|key| view.records().entry::<IdempotencyKey>(&[key]))
             {
                 let details = change_details(&view, caller, earlier.created)?;
                 return Ok(ChangeResult {
@@ -224,11 +221,7 @@ impl Operations {
                 .blocking(move |_| scope.plan(&book, &template, wall_time()))
                 .await?;
             if let Some(key) = &key {
-                change.records.push(Timer::start(
-                    Area::IdempotencyKeys,
-                    key,
-                    wall_time() + IDEMPOTENCY_PERIOD,
-                ));
+                change.records.push(IdempotencyKey {}.put(&[key]).expecting(Zxid(0)));
             }
             match self.publish(view, caller, change, &options).await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed => {}

@@ -8,18 +8,17 @@ use orana_access::Caller;
 use orana_api::configs::{
     ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts,
 };
-use orana_catalog::{Config, ConfigId, Version};
+use orana_catalog::{ConfigId, Exception, Version, View};
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_kernel::search_words::SearchWords;
-use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
 use super::canary::{describe_each, open_canary_releases};
 use super::config_table::{ConfigRow, ConfigTable};
 use super::drafts::has_draft;
 use super::versions::summarize_config;
-use crate::Operations;
+use crate::configs::Configs;
 
 /// After this time, a search looks at names only.
 const CONTENT_SEARCH_TIME: Duration = Duration::from_millis(200);
@@ -34,7 +33,7 @@ struct ConfigSearch {
 }
 
 impl ConfigSearch {
-    fn matches(&mut self, state: &State, caller: &Caller, row: &ConfigRow) -> bool {
+    fn matches(&mut self, view: &View, caller: &Caller, row: &ConfigRow) -> bool {
         let id = &row.id;
         if self.words.is_empty()
             || self
@@ -47,14 +46,14 @@ impl ConfigSearch {
         if !self.is_complete || row.is_protected {
             return false;
         }
-        let Ok(Some(current)) = Config::read(state, id).map(|config| config.current) else {
+        let Ok(Some(current)) = view.config(id).map(|config| config.current) else {
             return false;
         };
         let Version {
             content, attributes, ..
         } = &current.version;
-        let view = content.display();
-        let content = mask_text(&view, sees_config_secrets(caller, id));
+        let text = content.display();
+        let content = mask_text(&text, sees_config_secrets(caller, id));
         self.words
             .occur_in(&format!("{} {} {content}", attributes.tags, attributes.description))
     }
@@ -76,7 +75,7 @@ fn has_attributes(request: &ListConfigs, attributes: &ConfigAttributes) -> bool 
 }
 
 /// The details without the activity of the rows.
-fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace: Option<&str>) -> ConfigListDetails {
+fn filter_choices(table: &ConfigTable, view: &View, caller: &Caller, namespace: Option<&str>) -> ConfigListDetails {
     let mut groups = BTreeSet::new();
     let mut types = BTreeSet::new();
     let mut applications = BTreeSet::new();
@@ -90,7 +89,7 @@ fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace
         }
     }
     let mut deleted = visible_rows(&table.deleted, caller);
-    deleted.retain(|row| row.has_history(state));
+    deleted.retain(|row| row.has_history(view));
     let choices = |values: BTreeSet<&str>| {
         let named = values.into_iter().filter(|value| !value.is_empty());
         named.map(str::to_owned).collect()
@@ -101,40 +100,41 @@ fn filter_choices(table: &ConfigTable, state: &State, caller: &Caller, namespace
         applications: choices(applications),
         tags: choices(tags),
         deleted: deleted.iter().filter(|row| !row.is_generated).count(),
-        canary_releases: open_canary_releases(state, caller, namespace).len(),
+        canary_releases: open_canary_releases(view, namespace).len(),
         activity: Vec::new(),
     }
 }
 
-impl Operations {
+impl Configs {
     /// Lists the configurations that are no rules.
     pub async fn list_configs(self: &Arc<Self>, caller: &Caller, request: ListConfigs) -> ApiResult<ConfigList> {
         if request.details == Some(true) && (request.format.is_some() || request.size > Some(MAX_DETAILED_ROWS)) {
             let reason = format!("only a page of at most {MAX_DETAILED_ROWS} rows can have details");
             return Err(ApiError::field("details", reason));
         }
-        let reader = caller.clone();
+        let view = self.kernel.view(caller).await?;
+        let (searched, reader) = (view.clone(), caller.clone());
         let mut list = self
-            .blocking(move |operations| operations.select_configs(&reader, &request))
+            .blocking(move |this| this.select_configs(&searched, &reader, &request))
             .await?;
         if let Some(details) = &mut list.details {
-            details.activity = self.activity_of(caller, &list.configs).await;
+            details.activity = self.activity_of(&view, caller, &list.configs).await;
         }
         Ok(list)
     }
 
     /// Blocks.
-    fn select_configs(&self, caller: &Caller, request: &ListConfigs) -> ApiResult<ConfigList> {
-        let (state, config_changes) = self.catalog.state_with_config_count();
+    fn select_configs(&self, view: &View, caller: &Caller, request: &ListConfigs) -> ApiResult<ConfigList> {
+        let state = view.records().unfiltered_state(Exception::ConfigTable);
         let namespace = request.namespace.as_deref();
-        let table = self.config_tables.table(&state, config_changes, namespace);
+        let table = self.config_tables.table(state, view.config_changes, namespace);
         let listed = if request.deleted == Some(true) {
             &table.deleted
         } else {
             &table.in_use
         };
         let mut rows = visible_rows(listed, caller);
-        rows.retain(|row| request.deleted != Some(true) || row.has_history(&state));
+        rows.retain(|row| request.deleted != Some(true) || row.has_history(view));
         rows.retain(|row| match &request.group {
             Some(group) => *row.id.group == **group,
             // Outside `public`, each Dubbo interface has two such texts, which would bury those of people.
@@ -147,22 +147,22 @@ impl Operations {
             deadline: Instant::now() + CONTENT_SEARCH_TIME,
             is_complete: true,
         };
-        rows.retain(|row| search.matches(&state, caller, row));
+        rows.retain(|row| search.matches(view, caller, row));
         let selected = self.kernel.pages(request).describing_with_keys(
             &rows,
             |row, field| row.sort_key(field),
-            |row| summarize_config(&state, &row.id, caller),
+            |row| summarize_config(view, &row.id),
         )?;
         Ok(ConfigList {
             page: selected.page,
             configs: selected.rows,
             complete: search.is_complete,
-            details: (request.details == Some(true)).then(|| filter_choices(&table, &state, caller, namespace)),
+            details: (request.details == Some(true)).then(|| filter_choices(&table, view, caller, namespace)),
         })
     }
 
     /// One item for each row. The members are asked once for the listeners of all rows.
-    async fn activity_of(&self, caller: &Caller, rows: &[ConfigSummary]) -> Vec<ConfigActivity> {
+    async fn activity_of(&self, view: &View, caller: &Caller, rows: &[ConfigSummary]) -> Vec<ConfigActivity> {
         let mut activity = vec![ConfigActivity::default(); rows.len()];
         let mut readable = Vec::new();
         for (position, row) in rows.iter().enumerate() {
@@ -170,16 +170,16 @@ impl Operations {
             let Ok(id) = ConfigId::from_name(&row.name) else {
                 continue;
             };
-            activity[position].has_draft = self.member.read(|state| has_draft(state, &id, caller));
+            activity[position].has_draft = has_draft(view, &id, caller);
             // The row itself reports a record that cannot be read.
-            if let Ok(config) = self.member.read(|state| Config::read(state, &id))
+            if let Ok(config) = view.config(&id)
                 && (!config.is_protected || caller.overrides_acls())
             {
                 readable.push((position, config));
             }
         }
-        let ids = Vec::from_iter(readable.iter().map(|(_, config)| config.id.clone()));
-        let (listeners, _) = self.catalog.ask_for_listeners_of(&ids).await;
+        let configs = Vec::from_iter(readable.iter().map(|(_, config)| config));
+        let listeners = self.kernel.listeners(&configs).await.by_config;
         for ((position, config), listeners) in readable.iter().zip(listeners) {
             activity[*position].listeners = ListenerCounts::of(&describe_each(config, listeners, false));
         }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::ConfigAttributes;
-use orana_catalog::{Config, ConfigId, latest_attributes};
+use orana_catalog::{Config, ConfigId, View, latest_attributes, latest_change};
 use orana_core::Timestamp;
 use orana_kernel::paging::SortKey;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
 
-use super::versions::{describe_attributes, describe_current};
+use super::versions::{describe_attributes, describe_with_change};
 
 /// At this number of namespaces, the cache starts again.
 const MAX_TABLES: usize = 64;
@@ -59,7 +59,8 @@ impl ConfigRow {
             Some((at, attributes)) => (Some(at), describe_attributes(&attributes)),
             None => {
                 // The row on the page reports a record that cannot be read.
-                let current = Config::read(state, &id).and_then(|config| describe_current(state, &config));
+                let current = Config::read(state, &id)
+                    .and_then(|config| Ok(describe_with_change(&config, latest_change(state, &id)?)));
                 let current = current.unwrap_or_default();
                 (current.at, current.attributes)
             }
@@ -73,9 +74,9 @@ impl ConfigRow {
         }
     }
 
-    /// The history of a deleted configuration can expire without any change that would renew the table.
-    pub(super) fn has_history(&self, state: &State) -> bool {
-        state.versions(&self.id.history_path(state)).next().is_some()
+    /// Whether a deleted config can still be restored.
+    pub(super) fn has_history(&self, view: &View) -> bool {
+        view.latest_version(&self.id).is_some()
     }
 
     /// `None` if an ACL hides them from the caller.

@@ -7,16 +7,16 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use orana_api::{Written, message};
-use orana_catalog::{Access, ConfigId, CorruptRecord};
+use orana_catalog::{Access, ConfigId, CorruptRecord, FeatureRecord, Records, View};
 use orana_core::Timestamp;
 use orana_kernel::wait_for_turn;
 use orana_member::wall_time;
 use orana_state::system::RecordRef;
-use orana_state::{Area, Command, CommandAction, Record, RecordWrite, State};
+use orana_state::{Area, CommandAction, Record, RecordWrite, Zxid};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::configs::Configs;
 
 const MAX_DRAFTS: usize = 500;
 const MAX_DRAFTS_OF_AUTHOR: usize = 20;
@@ -37,6 +37,16 @@ impl Record for DraftRecord {
     const VERSION: u8 = 1;
 }
 
+impl FeatureRecord for DraftRecord {
+    /// Readers of a config learn who is editing it. The handlers decode only the caller's own draft.
+    fn is_visible(records: &Records, caller: &Caller, key: &[&str], _: &[u8]) -> bool {
+        let Some((path, author)) = key.first().and_then(|name| name.rsplit_once('\n')) else {
+            return false;
+        };
+        author == author_of(caller) || ConfigId::of_path(path).is_some_and(|id| records.shows_config(&id))
+    }
+}
+
 /// Anonymous authors differ by their address.
 fn author_of(caller: &Caller) -> String {
     match caller.account() {
@@ -46,8 +56,8 @@ fn author_of(caller: &Caller) -> String {
 }
 
 /// The key of a draft: the path of the config, a newline, and the author.
-fn record_name(state: &State, id: &ConfigId, author: &str) -> String {
-    format!("{}\n{author}", id.history_path(state))
+fn record_name(records: &Records, id: &ConfigId, author: &str) -> String {
+    format!("{}\n{author}", records.history_path(id))
 }
 
 fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
@@ -59,72 +69,64 @@ fn decode(record: RecordRef<'_>) -> Result<Draft, CorruptRecord> {
     })
 }
 
-fn write(caller: &Caller, name: &str, data: Option<Vec<u8>>) -> Command {
-    caller.command(CommandAction::WriteRecord(RecordWrite::new(
-        Area::Drafts,
-        &[name],
-        data,
-    )))
-}
-
-/// Checks that there is room for the draft with this name.
-fn check_room(state: &State, name: &str) -> ApiResult<()> {
-    let others: Vec<&str> = state
-        .record_names(Area::Drafts, &[])
-        .filter(|other| *other != name)
-        .collect();
-    let own = others
-        .iter()
-        .filter(|other| other.lines().last() == name.lines().last())
+/// Replacing a draft needs no room.
+fn check_room(records: &Records, name: &str) -> ApiResult<()> {
+    let all = records.count_all::<DraftRecord>() - usize::from(records.entry::<DraftRecord>(&[name]).is_some());
+    let is_own = |other: &str| other != name && other.lines().last() == name.lines().last();
+    let own = records
+        .entries::<DraftRecord>()
+        .filter(|draft| is_own(draft.name))
         .count();
-    if others.len() >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
+    if all >= MAX_DRAFTS || own >= MAX_DRAFTS_OF_AUTHOR {
         return Err(ApiError::conflict(message!(
             TooManyDrafts,
             "you have {own} of {all} drafts; publish or discard some",
             own = own,
-            all = others.len()
+            all = all
         )));
     }
     Ok(())
 }
 
-pub(super) fn has_draft(state: &State, id: &ConfigId, caller: &Caller) -> bool {
-    let name = record_name(state, id, &author_of(caller));
-    state.record(Area::Drafts, &[&name]).is_some()
+pub(super) fn has_draft(view: &View, id: &ConfigId, caller: &Caller) -> bool {
+    let name = record_name(view.records(), id, &author_of(caller));
+    view.records().entry::<DraftRecord>(&[&name]).is_some()
 }
 
 /// The removals of the drafts that were left alone for too long.
-pub(crate) fn old_drafts(state: &State, now: Timestamp) -> Vec<RecordWrite> {
-    let old = state
-        .records(Area::Drafts, &[])
+pub(crate) fn old_drafts(records: &Records, now: Timestamp) -> Vec<RecordWrite> {
+    let old = records
+        .entries::<DraftRecord>()
         .filter(|draft| now - draft.changed_at > RETENTION);
     old.map(|draft| DraftRecord::delete(&[draft.name]).expecting(draft.changed))
         .collect()
 }
 
-impl Operations {
+impl Configs {
     /// Shows the caller's draft of a configuration, and its other editors.
     pub async fn get_draft(self: &Arc<Self>, caller: &Caller, request: GetDraft) -> ApiResult<DraftStatus> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let state = view.state();
-        let own = record_name(state, &id, &author_of(caller));
-        let prefix = record_name(state, &id, "");
+        let own = record_name(view.records(), &id, &author_of(caller));
+        let prefix = record_name(view.records(), &id, "");
         let now = wall_time();
-        let recent = state
-            .records(Area::Drafts, &[])
+        let recent = view
+            .records()
+            .entries::<DraftRecord>()
             .filter(|draft| draft.name != own && now - draft.changed_at < EDITING_PERIOD);
         Ok(DraftStatus {
             editors: recent
                 .filter_map(|draft| draft.name.strip_prefix(&prefix))
                 .map(str::to_owned)
                 .collect(),
-            draft: state.record(Area::Drafts, &[&own]).map(decode).transpose()?,
+            draft: view.records().entry::<DraftRecord>(&[&own]).map(decode).transpose()?,
         })
     }
 
     /// Saves a draft.
     pub async fn put_draft(self: &Arc<Self>, caller: &Caller, request: PutDraft) -> ApiResult<Written> {
-        let (_, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        let name = record_name(view.records(), &id, &author_of(caller));
+        drop(view);
         if request.content.is_empty() {
             return Err(ApiError::missing("content"));
         }
@@ -143,14 +145,14 @@ impl Operations {
                 ),
             ));
         }
-        let _permit = wait_for_turn(&self.limits.draft_saves, caller).await?;
-        let name = self.member.read(|state| record_name(state, &id, &author_of(caller)));
-        self.member.read(|state| check_room(state, &name))?;
-        let outcome = self.member.propose(write(caller, &name, Some(data))).await?;
-        outcome.result?;
-        Ok(Written {
-            revision: outcome.zxid.0,
-        })
+        let _permit = wait_for_turn(&self.draft_saves, caller).await?;
+        check_room(&self.kernel.records(caller), &name)?;
+        let write = RecordWrite::new(Area::Drafts, &[&name], Some(data));
+        let Zxid(revision) = self
+            .kernel
+            .commit_unaudited(caller, CommandAction::WriteRecord(write))
+            .await??;
+        Ok(Written { revision })
     }
 
     /// Discards the caller's draft.
@@ -164,9 +166,11 @@ impl Operations {
 
     /// Removes the draft of the caller, if it has one.
     pub(super) async fn discard_draft(&self, caller: &Caller, id: &ConfigId) -> ApiResult<()> {
-        let name = self.member.read(|state| record_name(state, id, &author_of(caller)));
-        if self.member.read(|state| state.record(Area::Drafts, &[&name]).is_some()) {
-            self.member.propose(write(caller, &name, None)).await?;
+        let records = self.kernel.records(caller);
+        let name = record_name(&records, id, &author_of(caller));
+        if records.entry::<DraftRecord>(&[&name]).is_some() {
+            let deletion = CommandAction::WriteRecord(DraftRecord::delete(&[&name]));
+            self.kernel.commit_unaudited(caller, deletion).await??;
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::rollouts::rollout_state;
 use super::versions::{describe_current, etag, unified_diff, visible_content};
 use super::{canary, validation};
-use crate::Operations;
+use crate::configs::Configs;
 
 pub(super) const MAX_DELETIONS: usize = 1_000;
 
@@ -153,7 +153,7 @@ fn add_deletion(change: &mut PlannedChange, config: &Config) -> ApiResult<()> {
     Ok(())
 }
 
-impl Operations {
+impl Configs {
     /// Shows a configuration with its listeners.
     pub async fn get_config(self: &Arc<Self>, caller: &Caller, request: GetConfig) -> ApiResult<api::Config> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
@@ -170,10 +170,10 @@ impl Operations {
         };
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_config_secrets(caller, &id));
-        let current = describe_current(view.state(), &config)?;
+        let current = describe_current(&view, &config)?;
         let release = canary::open_release(&config);
-        let canary = release.map(|release| canary::describe_release(view.state(), &config, release));
-        let rollout = rollout_state(view.state(), &id)?;
+        let canary = release.map(|release| canary::describe_release(&view, &config, release));
+        let rollout = rollout_state(&view, &id)?;
         drop(view);
         let content = shown(config.version());
         let masked_content = visible_content(config.version(), false);

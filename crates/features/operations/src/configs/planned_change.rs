@@ -17,17 +17,17 @@ use orana_kernel::masking::{check_masks, sees_config_secrets};
 use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, RecordWrite, Zxid};
+use orana_state::{Record, RecordWrite, Zxid};
 use orana_traffic::{
     DRY_RUN_TIME, RuleComparison, clauses, governs, hidden_application_caution, legacy_rules, warn_of_unknown_methods,
 };
 use orana_transport::{ApiError, ApiResult};
 
+use super::expiry::RevertTimer;
 use super::key_changes::{KeyChanges, compare_keys};
 use super::validation;
 use super::versions::{content_size, etag, unified_diff};
-use crate::Operations;
-use crate::expiry::Timer;
+use crate::configs::Configs;
 
 /// The change of one configuration. `None` stands for one that does not exist.
 #[derive(Clone, Debug, PartialEq)]
@@ -208,7 +208,7 @@ impl PlannedChange {
     }
 }
 
-impl Operations {
+impl Configs {
     /// Checks that configs still have these revisions. A change without writes has no command that would check it.
     async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> ApiResult<()> {
         self.kernel.catch_up().await?;
@@ -255,11 +255,11 @@ impl Operations {
         change
             .warnings
             .extend(self.warn_of_used_revisions(&change.writes).await?);
-        change.report_canary_releases(view.state())?;
+        change.report_canary_releases(&view)?;
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, &view)?;
         let effect = self.find_effect(&view, &mut change, options).await?;
-        let revision = view.state().zxid();
+        let revision = view.records().revision();
         drop(view);
 
         let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
@@ -269,7 +269,9 @@ impl Operations {
         } else if !options.dry_run {
             if let Some(due_at) = revert_at {
                 let name = random_text().map_err(ApiError::internal)?;
-                plan.change.records.push(Timer::start(Area::Reverts, &name, due_at));
+                plan.change
+                    .records
+                    .push(RevertTimer { due_at }.put(&[&name]).expecting(Zxid(0)));
             }
             let note = AuditNote::new(change.event, options.reason.as_deref());
             written = Some(self.kernel.commit_configs(caller, note, plan).await?);

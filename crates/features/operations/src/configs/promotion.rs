@@ -16,7 +16,7 @@ use super::editing::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::validation::syntax_of;
 use super::versions::etag;
-use crate::Operations;
+use crate::configs::Configs;
 
 fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Caller) -> ApiResult<PlannedChange> {
     let data_id = config.id.display_data_id();
@@ -60,7 +60,7 @@ fn plan_promotion(config: &Config, request: &PromoteCanaryRelease, caller: &Call
     Ok(change)
 }
 
-impl Operations {
+impl Configs {
     /// Publishes the content of the canary release to all clients, and ends the release.
     pub async fn promote_canary_release(
         self: &Arc<Self>,

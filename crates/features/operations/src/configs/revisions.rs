@@ -17,13 +17,11 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 use super::editing::MAX_DELETIONS;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use super::versions::content_size;
-use crate::Operations;
+use crate::configs::Configs;
 
 /// The deletions of as many of the `unused` revisions as fit into one change, among those that the caller may delete.
 fn plan_pruning(view: &View, caller: &Caller, unused: &[ConfigId]) -> ApiResult<Vec<PlannedWrite>> {
-    let permitted = unused
-        .iter()
-        .filter(|id| id.is_writable(&[], caller) && view.shows_content(caller, id));
+    let permitted = unused.iter().filter(|id| view.shows_content(caller, id));
     let mut writes = Vec::new();
     let mut bytes = 0;
     for id in permitted.take(MAX_DELETIONS) {
@@ -37,7 +35,7 @@ fn plan_pruning(view: &View, caller: &Caller, unused: &[ConfigId]) -> ApiResult<
     Ok(writes)
 }
 
-impl Operations {
+impl Configs {
     pub(super) async fn prune_revisions(
         self: &Arc<Self>,
         caller: &Caller,
@@ -52,15 +50,18 @@ impl Operations {
         if !caller.may_use_namespace(&namespace) {
             return Err(caller.reject_foreign(&namespace).into());
         }
-        let view = self.catalog.unrestricted_view().await?;
-        let (cutoff, planner) = (wall_time() - min_age.0, caller.clone());
-        let planned =
-            self.blocking(move |_| plan_pruning(&view, &planner, &view.unused_revisions(&namespace, cutoff)?));
-        let writes = planned.await?;
+        let unused = self
+            .kernel
+            .unused_revisions(caller, namespace, wall_time() - min_age.0)
+            .await?;
+        let view = self.kernel.view(caller).await?;
+        let (searched, planner) = (view.clone(), caller.clone());
+        let writes = self
+            .blocking(move |_| plan_pruning(&searched, &planner, &unused))
+            .await?;
         let event = AuditEvent::ConfigsDeleted(writes.iter().map(|write| write.id.to_name()).collect());
         let options = ChangeOptions::new(request.dry_run, None, request.reason);
-        let own = self.kernel.view(caller).await?;
-        self.publish(own, caller, PlannedChange::new(event, writes), &options)
+        self.publish(view, caller, PlannedChange::new(event, writes), &options)
             .await
     }
 
@@ -73,21 +74,21 @@ impl Operations {
         if deleted.is_empty() {
             return Ok(Vec::new());
         }
-        let view = self.catalog.unrestricted_view().await?;
-        self.blocking(move |_| {
-            let namespaces = BTreeSet::from_iter(deleted.iter().map(|id| &id.namespace));
-            let in_use = namespaces.into_iter().flat_map(|namespace| view.revisions_in_use(namespace));
-            let warn = |id: ConfigId| {
-                message!(
-                    RevisionInUse,
-                    "instances of `{application}` use the metadata revision `{revision}`; without it, consumers that start \
+        let warn = |id: ConfigId| {
+            message!(
+                RevisionInUse,
+                "instances of `{application}` use the metadata revision `{revision}`; without it, consumers that start \
                      later cannot call them",
-                    application = id.data_id,
-                    revision = id.group
-                )
-            };
-            Ok(in_use.filter(|id| deleted.contains(id)).map(warn).collect())
-        })
-        .await
+                application = id.data_id,
+                revision = id.group
+            )
+        };
+        Ok(self
+            .kernel
+            .revisions_in_use(deleted)
+            .await?
+            .into_iter()
+            .map(warn)
+            .collect())
     }
 }

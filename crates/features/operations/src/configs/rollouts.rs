@@ -25,16 +25,16 @@ use orana_api::rollouts::{
     ChangeRollout, GetRollout, ListRollouts, Rollout, RolloutAction, RolloutDetails, RolloutList, RolloutState,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Audience, Author, ConfigId, canary_history, history, text_of};
+use orana_catalog::{Access, Audience, ConfigId, View, text_of};
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
-use orana_state::State;
+use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 
 use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
-use self::transition::Transition;
+use self::transition::{PlannedTransition, Transition};
 use super::versions::unified_diff;
-use crate::Operations;
+use crate::configs::Configs;
 
 pub(super) use self::record::rollout_state;
 pub(crate) use self::record::stopped_rollouts;
@@ -43,8 +43,8 @@ const MAX_LISTED: usize = 1_000;
 /// The leader may record a check while an operator's action is on its way.
 const MAX_ATTEMPTS: usize = 8;
 
-fn open(state: &State, id: &ConfigId) -> ApiResult<OpenRollout> {
-    OpenRollout::read(state, id)?.ok_or_else(|| {
+fn open(view: &View, id: &ConfigId) -> ApiResult<OpenRollout> {
+    OpenRollout::read(view, id)?.ok_or_else(|| {
         ApiError::not_found(message!(
             UnknownRollout,
             "`{data_id}` has had no rollout in the past week",
@@ -78,28 +78,29 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> ApiResult
 }
 
 /// The content before the rollout and its new content, if the history still has the latter.
-fn contents(state: &State, id: &ConfigId, record: &RolloutRecord) -> ApiResult<Option<[String; 2]>> {
-    let mut changes = canary_history(state, id)?.into_iter();
+fn contents(view: &View, id: &ConfigId, record: &RolloutRecord) -> ApiResult<Option<[String; 2]>> {
+    let mut changes = view.canary_history(id)?.into_iter();
     let own = changes.find(|change| matches!(change.audience, Audience::Stage(_)) && change.zxid.0 > record.rollout.id);
-    let base = history(state, id)?
+    let base = view
+        .history(id)?
         .into_iter()
         .find(|entry| entry.zxid.0 <= record.rollout.id);
     let before = text_of(base.as_ref().and_then(|entry| entry.version.as_ref())).into_owned();
     Ok(own.map(|change| [before, change.version.content.display().into_owned()]))
 }
 
-impl Operations {
+impl Configs {
     /// Shows the latest rollout of a config.
     pub async fn get_rollout(self: &Arc<Self>, caller: &Caller, request: GetRollout) -> ApiResult<RolloutDetails> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let open = open(view.state(), &id)?;
+        let open = open(&view, &id)?;
         let mut details = RolloutDetails {
             rollout: open.current(),
             content: None,
             diff: None,
         };
         if request.content
-            && let Some([before, after]) = contents(view.state(), &id, &open.record)?
+            && let Some([before, after]) = contents(&view, &id, &open.record)?
         {
             let sees_secrets = sees_config_secrets(caller, &id);
             details.diff = Some(unified_diff(&before, &after, sees_secrets));
@@ -113,16 +114,15 @@ impl Operations {
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
-            let state = view.state();
             let namespace = request.namespace.as_deref();
-            let mut stored = stored_rollouts(state, namespace);
+            let mut stored = stored_rollouts(view.records(), namespace);
             stored.retain(|(id, _)| view.shows_content(&caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));
             let mut rollouts = Vec::new();
             for (id, _) in stored.iter().take(MAX_LISTED) {
                 rollouts.push(Rollout {
                     instances: Vec::new(),
-                    ..open(state, id)?.current()
+                    ..open(&view, id)?.current()
                 });
             }
             rollouts.sort_by_key(|rollout| (!rollout.state.is_active(), Reverse(rollout.id)));
@@ -150,7 +150,7 @@ impl Operations {
             match attempt().await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed && attempts < MAX_ATTEMPTS => {
                     attempts += 1;
-                    self.member.catch_up().await?;
+                    self.kernel.catch_up().await?;
                 }
                 result => return result,
             }
@@ -159,17 +159,20 @@ impl Operations {
 
     async fn try_change_rollout(self: &Arc<Self>, caller: &Caller, request: &ChangeRollout) -> ApiResult<Rollout> {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
-        let mut open = open(view.state(), &id)?;
+        let mut open = open(&view, &id)?;
         let transition = requested_transition(&open.current(), request)?;
         if request.time_only {
             open.record.rollout.policy.time_only = Some(true);
         }
         let mut listeners = listeners::StageableListeners::default();
         if matches!(transition, Transition::Resume | Transition::Advance) {
-            listeners = self.stageable_listeners(view.state(), &open).await;
+            listeners = self.stageable_listeners(&view, &open).await;
         }
-        let author = Author::Client(caller);
-        self.apply_transition(&view, author, open, transition, &listeners, request.reason.as_deref())
-            .await
+        let planned = PlannedTransition::new(&view, open, transition, &listeners, request.reason.as_deref())?;
+        let Zxid(revision) = self.kernel.commit_configs(caller, planned.note, planned.plan).await?;
+        Ok(Rollout {
+            revision,
+            ..planned.rollout
+        })
     }
 }

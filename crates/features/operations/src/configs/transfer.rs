@@ -31,7 +31,7 @@ use orana_wire::nacos::archive::MAX_CONFIGS;
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
 use self::selection::{Selection, parse_name};
 use super::planned_change::{ChangeOptions, PlannedChange};
-use crate::Operations;
+use crate::configs::Configs;
 
 pub use self::preload::ConfigPreload;
 
@@ -102,7 +102,7 @@ fn clone_input(view: &View, caller: &Caller, request: &CloneConfigs) -> ApiResul
     })
 }
 
-impl Operations {
+impl Configs {
     /// Writes the configurations of a ZIP file, a SQL dump or a directory.
     pub async fn import_configs(self: &Arc<Self>, caller: &Caller, request: ImportConfigs) -> ApiResult<TransferPlan> {
         let order = TransferRequest {
@@ -145,7 +145,7 @@ impl Operations {
         caller: &Caller,
         request: ExportConfigs,
     ) -> ApiResult<ExportedConfigs> {
-        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
+        let permit = wait_for_turn(&self.transfers, caller).await?;
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
@@ -176,7 +176,7 @@ impl Operations {
             Some(role) if order.options.dry_run => caller.acting_as(role.min(Role::Reader)),
             _ => caller.clone(),
         };
-        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
+        let permit = wait_for_turn(&self.transfers, caller).await?;
         let view = self.kernel.view(caller).await?;
         let planner = caller.clone();
         let terms = order.terms;
@@ -211,7 +211,7 @@ impl Operations {
                 .take(MAX_COUNTED_CONFIGS)
                 .map(|row| ConfigId::from_name(&row.name));
             let ids = ids.collect::<Result<Vec<_>, _>>()?;
-            for (row, count) in plan.rows.iter_mut().zip(self.count_listeners_of(ids).await) {
+            for (row, count) in plan.rows.iter_mut().zip(self.count_listeners_of(caller, ids).await?) {
                 row.listeners = Some(count);
             }
         }
@@ -223,8 +223,13 @@ impl Operations {
         })
     }
 
-    async fn count_listeners_of(&self, ids: Vec<ConfigId>) -> Vec<usize> {
-        let (listeners, _) = self.catalog.ask_for_listeners_of(&ids).await;
-        listeners.iter().map(Vec::len).collect()
+    /// The number of listeners of each config.
+    async fn count_listeners_of(self: &Arc<Self>, caller: &Caller, ids: Vec<ConfigId>) -> ApiResult<Vec<usize>> {
+        let view = self.kernel.view(caller).await?;
+        let configs = self
+            .blocking(move |_| Ok(ids.iter().map(|id| view.config(id)).collect::<Result<Vec<_>, _>>()?))
+            .await?;
+        let listeners = self.kernel.listeners(&Vec::from_iter(&configs)).await;
+        Ok(listeners.by_config.iter().map(Vec::len).collect())
     }
 }

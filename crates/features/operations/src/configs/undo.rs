@@ -3,15 +3,15 @@
 use orana_api::message;
 use orana_catalog::{RecordedWrite, Version, View};
 use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
+use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
-use orana_state::{Area, Zxid};
 use orana_traffic::revert_items;
 use orana_transport::{ApiError, ApiResult};
 
 use super::editing::next_version;
+use super::expiry::DueRevert;
 use super::planned_change::{PlannedChange, PlannedWrite};
 use super::versions::editable_text;
-use crate::expiry::Timer;
 
 /// A later change concerns the same part of the configuration.
 #[derive(Debug, PartialEq, Eq)]
@@ -97,7 +97,7 @@ pub(crate) fn plan_undo(view: &View, id: Zxid, event: fn(UndoneChange) -> AuditE
         change.writes.push(PlannedWrite::new(&present, after));
     }
     change.allows_invalid_rules = true;
-    let timers = Timer::all(view.state(), Area::Reverts)
+    let timers = DueRevert::all(view.records())
         .into_iter()
         .filter(|timer| timer.created == id);
     change.records.extend(timers.map(|timer| timer.removal));

@@ -11,19 +11,19 @@ use orana_api::configs::{
 };
 use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{
-    Access, Audience, CanaryChange, Config, ConfigId, CorruptRecord, HistoryEntry, Version, latest_change, text_of,
+    Access, Audience, CanaryChange, CatalogError, Config, ConfigId, HistoryEntry, Version, View, text_of,
 };
 use orana_core::audit::AuditEvent;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{mask_content, mask_text, sees_config_secrets};
-use orana_state::{State, Zxid};
+use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 
 use super::canary;
 use super::changed_lines::ChangedLines;
 use super::editing::Precondition;
 use super::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
-use crate::Operations;
+use crate::configs::Configs;
 
 /// The format of a text whose author has named none, as in Nacos.
 const DEFAULT_FORMAT: &str = "text";
@@ -108,29 +108,31 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
 }
 
 /// The present version, with its number and author if the history has them.
-pub(super) fn describe_current(state: &State, config: &Config) -> Result<VersionSummary, CorruptRecord> {
-    let mut summary = latest_change(state, &config.id)?
-        .as_ref()
-        .map(describe_entry)
-        .unwrap_or_default();
+pub(super) fn describe_current(view: &View, config: &Config) -> Result<VersionSummary, CatalogError> {
+    Ok(describe_with_change(config, view.latest_change(&config.id)?))
+}
+
+/// `latest` is the newest entry of the history of `config`.
+pub(super) fn describe_with_change(config: &Config, latest: Option<HistoryEntry>) -> VersionSummary {
+    let mut summary = latest.as_ref().map(describe_entry).unwrap_or_default();
     if let Some(current) = &config.current {
         summary.at = summary.at.or(Some(current.modified_at));
         summary.bytes = Some(current.version.content.len());
         summary.attributes = describe_attributes(&current.version.attributes);
     }
-    Ok(summary)
+    summary
 }
 
 /// A row of a list. A record that cannot be read must not hide the other rows, so its row reports it.
-pub(super) fn summarize_config(state: &State, id: &ConfigId, caller: &Caller) -> ConfigSummary {
+pub(super) fn summarize_config(view: &View, id: &ConfigId) -> ConfigSummary {
     let mut current = VersionSummary::default();
-    let config = Config::read(state, id);
+    let config = view.config(id);
     let canary_since = config.as_ref().ok().and_then(canary::open_since);
-    match config.and_then(|config| describe_current(state, &config)) {
+    match config.and_then(|config| describe_current(view, &config)) {
         Ok(summary) => current = summary,
         Err(corrupt) => current.attributes.description = corrupt.to_string(),
     }
-    if id.is_protected(state) && !caller.overrides_acls() {
+    if view.records().is_protected(id) {
         current.attributes = ConfigAttributes::default();
     }
     ConfigSummary {
@@ -206,7 +208,7 @@ fn describe_canary_changes(history: &[HistoryEntry], id: &ConfigId, changes: Vec
     events
 }
 
-impl Operations {
+impl Configs {
     /// Lists the history of a configuration.
     pub async fn list_versions(self: &Arc<Self>, caller: &Caller, request: ListVersions) -> ApiResult<VersionList> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;

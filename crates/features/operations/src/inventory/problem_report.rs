@@ -225,7 +225,7 @@ impl Operations {
                 &mut rules,
                 MAX_PROBLEMS_OF_A_KIND,
                 |rule| rule.id.namespace.clone(),
-                |rule| rule.author(&view, &caller).as_deref().map(AccountId::new),
+                |rule| rule.author(&view).as_deref().map(AccountId::new),
             );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
             of_clients.extend(stray_namespace_problems(&view, &caller)?);
@@ -246,7 +246,7 @@ impl Operations {
                 awaited,
                 error_jumps,
                 member_events,
-                canary_releases: open_canary_releases(state, &caller, namespace),
+                canary_releases: open_canary_releases(&view, namespace),
                 rollouts: stopped_rollouts(&view, namespace, now),
                 services: &services,
                 departures: departures.iter().map(events::describe).collect(),
@@ -254,7 +254,7 @@ impl Operations {
                 removals,
                 crashes: losses.iter().map(events::describe).collect(),
                 rejections: rejections.search(view.records(), is_of_application),
-                rules: rules.iter().map(|rule| rule.summarize(&view, &caller)).collect(),
+                rules: rules.iter().map(|rule| rule.summarize(&view)).collect(),
                 drains: drains.map(DrainRecord::describe).collect(),
                 corrupt: Vec::new(),
                 accounts: ProblemAccounts::default(),

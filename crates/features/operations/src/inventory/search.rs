@@ -247,7 +247,7 @@ impl Operations {
             size: Some(MAX_HITS as u32),
             ..ListConfigs::default()
         };
-        let configs = self.list_configs(caller, query).await?.configs;
+        let configs = self.configs.list_configs(caller, query).await?.configs;
         let hits = configs.into_iter().map(|config| SearchHit {
             namespace: Some(config.name.namespace),
             group: Some(config.name.group),

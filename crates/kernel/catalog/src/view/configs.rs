@@ -116,11 +116,6 @@ impl View {
             .map(|newest| newest.number)
     }
 
-    /// The key under which a config's history and drafts are stored.
-    pub fn history_path(&self, id: &ConfigId) -> String {
-        id.history_path(self.state())
-    }
-
     /// The audit log entry of the command that last changed a canary release of this view.
     pub fn entry_of_release(&self, release: &CanaryRelease) -> Option<AuditEntry> {
         self.state().audit_entry(release.changed)

@@ -92,6 +92,11 @@ impl Records {
         self.is_bound_by_acls() && directory().is_some_and(|directory| !directory.permits(Permission::Read, &[]))
     }
 
+    /// The key under which a config's history and drafts are stored.
+    pub fn history_path(&self, id: &ConfigId) -> String {
+        id.history_path(&self.state)
+    }
+
     fn is_bound_by_acls(&self) -> bool {
         self.reader.as_ref().is_some_and(|caller| !caller.overrides_acls())
     }

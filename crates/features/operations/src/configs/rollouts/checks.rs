@@ -17,7 +17,7 @@ use super::decision::{Checks, RECONNECT_TIME};
 use super::listeners::{ListenerReport, Participant, StageableListeners};
 use super::record::RolloutRecord;
 use super::stages::extend_plan;
-use crate::Operations;
+use crate::configs::Configs;
 
 /// In a query, this stands for the addresses of the canaries or of the baseline.
 pub(super) const HOSTS_PLACEHOLDER: &str = "$hosts";
@@ -150,7 +150,7 @@ fn query_for(query: &str, hosts: &[&str]) -> String {
     query.replace(HOSTS_PLACEHOLDER, &format!("({})", hosts.join("|").replace('.', "[.]")))
 }
 
-impl Operations {
+impl Configs {
     /// Checks the watched instances and runs the query. `audience` is `None` once the rollout has ended.
     pub(super) async fn run_checks(
         &self,

@@ -10,6 +10,7 @@ use orana_api::rollouts::Rollout;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Author, ConfigId};
 use orana_core::Timestamp;
+use orana_kernel::SystemCaller;
 use orana_member::wall_time;
 use orana_state::{AccountId, Command, CommandAction, Zxid};
 use orana_transport::ApiResult;
@@ -17,8 +18,8 @@ use tokio::time::{Instant, MissedTickBehavior};
 
 use super::decision::decide;
 use super::record::{OpenRollout, deletion, stored_rollouts};
-use super::transition::Transition;
-use crate::Operations;
+use super::transition::{PlannedTransition, Transition};
+use crate::configs::Configs;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A longer time without quorum restarts the bake time. An election is shorter.
@@ -33,9 +34,10 @@ fn needs_checks(rollout: &Rollout, now: Timestamp) -> bool {
     rollout.state.is_active() || (rollout.state.is_taken_back() && now - rollout.since < RECOVERY_WATCH)
 }
 
-impl Operations {
+impl Configs {
     /// Runs until it is dropped.
-    pub(crate) async fn drive_rollouts(self: &Arc<Self>) {
+    pub(crate) async fn drive_rollouts(self: Arc<Self>, system: SystemCaller) {
+        let (this, system) = (&self, &system);
         let mut rounds = FuturesUnordered::new();
         let mut running = BTreeSet::new();
         // The revisions of the records that need no more rounds, so that each is decoded only once.
@@ -54,14 +56,14 @@ impl Operations {
                     if self.kernel.members().has_quorum() {
                         quorum_seen_at = Instant::now();
                     }
-                    let mut due = self.unsettled_rollouts(&mut settled);
+                    let mut due = self.unsettled_rollouts(system, &mut settled);
                     due.retain(|(id, _)| !running.contains(id));
                     // With more rollouts than rounds, each gets its turn.
                     let offset = self.kernel.revision().unsigned_abs() as usize % due.len().max(1);
                     due.rotate_left(offset);
                     for (id, changed) in due.into_iter().take(MAX_ROUNDS - running.len()) {
                         running.insert(id.clone());
-                        rounds.push(async move { (Box::pin(self.run_round(&id, quorum_since)).await, id, changed) });
+                        rounds.push(async move { (Box::pin(this.run_round(system, &id, quorum_since)).await, id, changed) });
                     }
                 }
                 Some((result, id, changed)) = rounds.next() => {
@@ -77,20 +79,20 @@ impl Operations {
     }
 
     /// Empty unless this member leads. Also deletes the rollouts that ended long ago.
-    fn unsettled_rollouts(&self, settled: &mut BTreeSet<Zxid>) -> Vec<(ConfigId, Zxid)> {
-        if !self.member.is_leader() || !self.kernel.members().has_quorum() {
+    fn unsettled_rollouts(&self, system: &SystemCaller, settled: &mut BTreeSet<Zxid>) -> Vec<(ConfigId, Zxid)> {
+        if !self.kernel.members().is_in_charge() {
             return Vec::new();
         }
-        let now = self.member.expiry_time();
-        let state = self.member.clone_state();
+        let now = system.member().expiry_time();
+        let records = system.records();
         let known = std::mem::take(settled);
         let mut unsettled = Vec::new();
-        for (id, record) in stored_rollouts(&state, None) {
+        for (id, record) in stored_rollouts(&records, None) {
             if !known.contains(&record.changed) {
                 unsettled.push((id, record.changed));
             } else if now - record.changed_at > RETENTION {
                 let deletion = CommandAction::WriteRecord(deletion(&id, record.changed));
-                self.member.submit_and_forget(Command::of_server(deletion));
+                system.submit(deletion);
             } else {
                 settled.insert(record.changed);
             }
@@ -99,14 +101,19 @@ impl Operations {
     }
 
     /// Returns whether the rollout needs further rounds.
-    async fn run_round(self: &Arc<Self>, id: &ConfigId, quorum_since: Instant) -> ApiResult<bool> {
-        let view = self.catalog.unrestricted_view().await?;
-        let read = || OpenRollout::read(view.state(), id);
+    async fn run_round(
+        self: &Arc<Self>,
+        system: &SystemCaller,
+        id: &ConfigId,
+        quorum_since: Instant,
+    ) -> ApiResult<bool> {
+        let view = system.view().await?;
+        let read = || OpenRollout::read(&view, id);
         let Some(mut open) = read()?.filter(|open| needs_checks(&open.record.rollout, wall_time())) else {
             return Ok(false);
         };
         let stored = open.record.clone();
-        let listeners = self.stageable_listeners(view.state(), &open).await;
+        let listeners = self.stageable_listeners(&view, &open).await;
         let transition = if open.is_overtaken() {
             Some(Transition::Supersede)
         } else {
@@ -121,12 +128,15 @@ impl Operations {
                 // A rejection usually means that an operator has just acted. The next round starts from there.
                 let payer = (!stored.account.is_empty()).then(|| AccountId::new(&stored.account));
                 let write = CommandAction::WriteRecord(open.write());
-                self.member.propose(Command::of_server_for(payer, write)).await?;
+                system.member().propose(Command::of_server_for(payer, write)).await?;
             }
             return Ok(true);
         };
-        let author = Author::ServerFor(&stored.account);
-        let applied = self.apply_transition(&view, author, open, transition.clone(), &listeners, None);
+        let apply = async |author, open, transition| {
+            let planned = PlannedTransition::new(&view, open, transition, &listeners, None)?;
+            ApiResult::Ok(system.catalog().commit(author, planned.note, planned.plan).await?)
+        };
+        let applied = apply(Author::ServerFor(&stored.account), open, transition.clone());
         let Err(error) = applied.await else {
             return Ok(true);
         };
@@ -140,8 +150,7 @@ impl Operations {
         };
         // Stopping must work even if the author has run out of space. Nobody pays then, so this round's checks are dropped.
         if let Some(open) = read()? {
-            self.apply_transition(&view, Author::Server, open, stop, &listeners, None)
-                .await?;
+            apply(Author::Server, open, stop).await?;
         }
         Ok(true)
     }

@@ -5,15 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use orana_access::Account;
 use orana_access::resources::application_path;
 use orana_api::rollouts::WatchedInstance;
 use orana_catalog::{Audience, Config, ConfigId, ConfigListener, Instance, View};
-use orana_state::{AccountId, ClientProtocol, ServiceDirectory, State};
+use orana_state::{AccountId, ClientProtocol, ServiceDirectory};
 
 use super::record::OpenRollout;
-use crate::Operations;
 use crate::clients::is_config_of;
+use crate::configs::Configs;
 
 /// The listeners of one account at one reported IP address.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,17 +40,11 @@ pub(super) struct StageableListeners {
     pub(super) unstageable: usize,
 }
 
-/// Anonymous clients have no scopes: wherever they are admitted, they can register as any service.
-fn may_write(state: &State, account: Option<&str>, namespace: &str, path: &str) -> bool {
-    account.is_none_or(|name| Account::named(state, name).is_some_and(|account| account.may_write(namespace, path)))
-}
-
 /// An owner excludes the other readers from the checks. An account that is free to pick its application's name could name
 /// it after any config, so that only counts if the account could change the config anyway.
-fn may_own(state: &State, account: Option<&str>, application: &str, config: &ConfigId) -> bool {
-    let stored = account.and_then(|name| Account::named(state, name));
-    stored.is_some_and(|account| account.is_assigned(&config.namespace, application))
-        || may_write(state, account, &config.namespace, &config.path())
+fn may_own(view: &View, account: Option<&str>, application: &str, config: &ConfigId) -> bool {
+    account.is_some_and(|name| view.account_is_assigned(name, &config.namespace, application))
+        || view.account_may_write(account, &config.namespace, &config.path())
 }
 
 impl Participant {
@@ -82,16 +75,16 @@ impl Participant {
 
     fn has_registered(&self, view: &View, directory: &ServiceDirectory, instance: &Instance) -> bool {
         let Some(account) = &self.account else { return true };
-        let state = view.state();
         instance
             .registrations
             .iter()
             .any(|registration| match registration.lease {
-                Some(lease) if registration.protocol != Some(ClientProtocol::Import) => state
+                Some(lease) if registration.protocol != Some(ClientProtocol::Import) => view
+                    .records()
                     .lease_account(lease)
                     .is_none_or(|owner| owner == AccountId::new(account)),
                 // A persistent or imported instance does not record whose process it is.
-                _ => may_write(state, Some(account), &directory.namespace, &directory.path),
+                _ => view.account_may_write(Some(account), &directory.namespace, &directory.path),
             })
     }
 }
@@ -108,19 +101,14 @@ fn without_impostors(mut listeners: Vec<&ConfigListener>) -> Vec<&ConfigListener
 impl StageableListeners {
     /// If the config has an [owner](Self::find_owner), only the accounts that may register that application or change the
     /// config take part. Otherwise all readers do, so that each of them can protect itself.
-    pub(super) fn new(
-        state: &State,
-        config: &Config,
-        owner: Option<&str>,
-        all: &[ConfigListener],
-    ) -> StageableListeners {
+    pub(super) fn new(view: &View, config: &Config, owner: Option<&str>, all: &[ConfigListener]) -> StageableListeners {
         let mut accounts = BTreeSet::from_iter(all.iter().map(|one| one.account.as_deref()));
         if let Some(owner) = owner {
             let paths = [owner, &config.id.path()];
             accounts.retain(|account| {
                 paths
                     .iter()
-                    .any(|path| may_write(state, *account, &config.id.namespace, path))
+                    .any(|path| view.account_may_write(*account, &config.id.namespace, path))
             });
         }
         let listeners = Vec::from_iter(all.iter().filter(|one| accounts.contains(&one.account.as_deref())));
@@ -182,19 +170,19 @@ impl StageableListeners {
                 }
             }
         }
-        let state = view.state();
         claims.retain(|(name, path, account)| {
-            may_write(state, account.as_deref(), &id.namespace, path) && may_own(state, account.as_deref(), name, id)
+            view.account_may_write(account.as_deref(), &id.namespace, path)
+                && may_own(view, account.as_deref(), name, id)
         });
         let longest = claims.into_iter().max_by_key(|(name, ..)| name.len());
         longest.map(|(_, path, _)| path)
     }
 }
 
-impl Operations {
-    pub(super) async fn stageable_listeners(&self, state: &State, open: &OpenRollout) -> StageableListeners {
-        let all = self.catalog.config_listeners(&open.config.id).await;
-        StageableListeners::new(state, &open.config, open.record.owner.as_deref(), &all)
+impl Configs {
+    pub(super) async fn stageable_listeners(&self, view: &View, open: &OpenRollout) -> StageableListeners {
+        let all = self.kernel.listeners_of(&open.config).await;
+        StageableListeners::new(view, &open.config, open.record.owner.as_deref(), &all)
     }
 }
 

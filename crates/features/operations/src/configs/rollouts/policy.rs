@@ -10,14 +10,15 @@ use orana_api::rollouts::{
     SetRolloutPolicy,
 };
 use orana_api::{Written, message};
+use orana_catalog::{FeatureRecord, Records};
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, Record, State};
+use orana_state::{Area, Record};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use serde::{Deserialize, Serialize};
 
 use super::checks::{HOSTS_PLACEHOLDER, overrides_of};
-use crate::Operations;
+use crate::configs::Configs;
 
 /// The shortest time allows for three checks.
 const BAKE_TIMES: RangeInclusive<Duration> = Duration::from_secs(5)..=Duration::from_hours(24);
@@ -31,8 +32,14 @@ impl Record for PolicyRecord {
     const VERSION: u8 = 1;
 }
 
-pub(super) fn namespace_policy(state: &State, namespace: &str) -> ApiResult<Option<RolloutPolicy>> {
-    Ok(PolicyRecord::load(state, &[namespace])?.map(|stored| stored.value.0))
+impl FeatureRecord for PolicyRecord {
+    fn is_visible(_: &Records, caller: &Caller, key: &[&str], _: &[u8]) -> bool {
+        key.iter().all(|namespace| caller.may_use_namespace(namespace))
+    }
+}
+
+pub(super) fn namespace_policy(records: &Records, namespace: &str) -> ApiResult<Option<RolloutPolicy>> {
+    Ok(records.get::<PolicyRecord>(&[namespace])?.map(|stored| stored.value.0))
 }
 
 fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> ApiResult<()> {
@@ -54,7 +61,7 @@ fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> ApiResult<()> {
     }
 }
 
-impl Operations {
+impl Configs {
     /// Checks the fields that the caller has set.
     pub(super) fn check_policy(&self, caller: &Caller, policy: &RolloutPolicy) -> ApiResult<()> {
         validate(policy, self.traffic.has_prometheus())?;
@@ -71,12 +78,11 @@ impl Operations {
         caller: &Caller,
         _: ListRolloutPolicies,
     ) -> ApiResult<RolloutPolicyList> {
-        let state = self.member.clone_state();
+        let records = self.kernel.records(caller);
         let mut policies = Vec::new();
-        let namespaces = state.record_names(Area::RolloutPolicies, &[]);
-        for namespace in namespaces.filter(|namespace| caller.may_use_namespace(namespace)) {
+        for namespace in records.entries::<PolicyRecord>().map(|record| record.name) {
             policies.extend(
-                namespace_policy(&state, namespace)?.map(|policy| NamespaceRolloutPolicy {
+                namespace_policy(&records, namespace)?.map(|policy| NamespaceRolloutPolicy {
                     namespace: namespace.to_owned(),
                     policy,
                 }),
@@ -84,7 +90,7 @@ impl Operations {
         }
         policies.sort_by(|one, other| one.namespace.cmp(&other.namespace));
         Ok(RolloutPolicyList {
-            revision: state.zxid().0,
+            revision: records.revision().0,
             policies,
         })
     }
@@ -117,8 +123,10 @@ impl Operations {
         let namespace = parse_namespace("namespace", &request.namespace)?;
         caller.check_path(&namespace, "/")?;
         if self
-            .member
-            .read(|state| state.record(Area::RolloutPolicies, &[&namespace]).is_none())
+            .kernel
+            .records(caller)
+            .entry::<PolicyRecord>(&[&namespace])
+            .is_none()
         {
             return Err(ApiError::not_found(message!(
                 RolloutPolicyNotSet,

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use orana_access::Caller;
 use orana_api::message;
 use orana_api::rollouts::{Rollout, RolloutState};
-use orana_catalog::{Config, ConfigId, CorruptRecord, View};
+use orana_catalog::{CatalogError, Config, ConfigId, FeatureRecord, Records, View};
 use orana_core::{NamespaceId, Timestamp};
 use orana_state::system::RecordRef;
-use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory, Zxid};
 use orana_wire::nacos::content_md5;
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +36,15 @@ impl Record for RolloutRecord {
     const VERSION: u8 = 1;
 }
 
+impl FeatureRecord for RolloutRecord {
+    fn is_visible(records: &Records, _: &Caller, key: &[&str], _: &[u8]) -> bool {
+        let &[namespace, name] = key else {
+            return false;
+        };
+        config_of(namespace, name).is_some_and(|id| records.shows_config(&id))
+    }
+}
+
 /// A rollout and its config at one revision.
 pub(super) struct OpenRollout {
     pub(super) config: Config,
@@ -52,35 +62,34 @@ pub(super) fn deletion(id: &ConfigId, changed: Zxid) -> RecordWrite {
     RolloutRecord::delete(&[&id.namespace, &record_name(id)]).expecting(changed)
 }
 
-/// The configs that have a rollout record, without decoding it.
-pub(super) fn stored_rollouts<'s>(state: &'s State, namespace: Option<&str>) -> Vec<(ConfigId, RecordRef<'s>)> {
-    let mut found = Vec::new();
-    let namespaces = state.record_names(Area::Rollouts, &[]);
-    for name in namespaces.filter(|name| namespace.is_none_or(|wanted| wanted == *name)) {
-        for record in state.records(Area::Rollouts, &[name]) {
-            let (group, data_id) = record.name.split_once('/').unwrap_or_default();
-            let id = ConfigId::new(&NamespaceId::from_stored(name), group, data_id);
-            found.extend(id.ok().map(|id| (id, record)));
-        }
-    }
-    found
+/// The reverse of [`record_name`].
+fn config_of(namespace: &str, name: &str) -> Option<ConfigId> {
+    let (group, data_id) = name.split_once('/')?;
+    ConfigId::new(&NamespaceId::from_stored(namespace), group, data_id).ok()
+}
+
+/// The configs that have a rollout record, in one namespace or in all.
+pub(super) fn stored_rollouts<'r>(records: &'r Records, namespace: Option<&str>) -> Vec<(ConfigId, RecordRef<'r>)> {
+    let stored = records.entries_by_namespace::<RolloutRecord>();
+    let wanted = stored.filter(|(name, _)| namespace.is_none_or(|wanted| wanted == *name));
+    wanted
+        .filter_map(|(name, record)| Some((config_of(name, record.name)?, record)))
+        .collect()
 }
 
 /// The state of a config's latest rollout.
-pub(crate) fn rollout_state(state: &State, id: &ConfigId) -> Result<Option<RolloutState>, CorruptRecord> {
-    Ok(OpenRollout::read(state, id)?.map(|open| open.current().state))
+pub(crate) fn rollout_state(view: &View, id: &ConfigId) -> Result<Option<RolloutState>, CatalogError> {
+    Ok(OpenRollout::read(view, id)?.map(|open| open.current().state))
 }
 
 /// The rollouts in the view that need an operator: those that are paused or were just rolled back.
 pub(crate) fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
-    let state = view.state();
-    let with_release = ConfigId::with_canary_release(state, namespace);
+    let with_release = view.configs_with_canary_release(namespace);
     let mut stopped = Vec::new();
-    for (id, record) in stored_rollouts(state, namespace) {
+    for (id, record) in stored_rollouts(view.records(), namespace) {
         let is_recent = now - record.changed_at < ROLLBACK_NOTICE;
         if (is_recent || with_release.contains(&id))
-            && view.shows_config(&id)
-            && let Ok(Some(open)) = OpenRollout::read(state, &id)
+            && let Ok(Some(open)) = OpenRollout::read(view, &id)
         {
             let rollout = open.current();
             let is_unfixed = rollout.state == RolloutState::RolledBack && open.config.changed == open.record.base;
@@ -93,12 +102,15 @@ pub(crate) fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timest
 }
 
 impl OpenRollout {
-    pub(super) fn read(state: &State, id: &ConfigId) -> Result<Option<OpenRollout>, CorruptRecord> {
-        let Some(stored) = RolloutRecord::load(state, &[&id.namespace, &record_name(id)])? else {
+    pub(super) fn read(view: &View, id: &ConfigId) -> Result<Option<OpenRollout>, CatalogError> {
+        let Some(stored) = view
+            .records()
+            .get::<RolloutRecord>(&[&id.namespace, &record_name(id)])?
+        else {
             return Ok(None);
         };
         Ok(Some(OpenRollout {
-            config: Config::read(state, id)?,
+            config: view.config(id)?,
             record: stored.value,
             changed: stored.changed,
         }))

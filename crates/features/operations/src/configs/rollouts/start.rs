@@ -7,7 +7,7 @@ use orana_access::Caller;
 use orana_api::configs::PutConfig;
 use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
 use orana_api::{Message, ProblemCode, message};
-use orana_catalog::{Access, Audience, Author, Config, ConfigId, ConfigPlan, ConfigWrite, StageAudience, View};
+use orana_catalog::{Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View};
 use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_kernel::health_endpoint::health_probe;
@@ -25,8 +25,8 @@ use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
 use super::stages::{enter_stage, plan_stages};
 use super::transition::describe_step;
-use crate::Operations;
 use crate::clients::is_config_of;
+use crate::configs::Configs;
 use crate::configs::canary::{check_no_rollout, open_release};
 use crate::configs::editing::{named_attributes, plan_put};
 use crate::configs::planned_change::{ChangeOptions, PlannedWrite};
@@ -61,10 +61,9 @@ fn check_can_start(view: &View, caller: &Caller, config: &Config) -> ApiResult<(
             data_id = config.id.display_data_id()
         )));
     }
-    let state = view.state();
-    let released = ConfigId::with_canary_release(state, Some(&config.id.namespace));
+    let released = view.configs_with_canary_release(Some(&config.id.namespace));
     let is_own = |id: &&ConfigId| {
-        let other = OpenRollout::read(state, id).ok().flatten();
+        let other = OpenRollout::read(view, id).ok().flatten();
         other.is_some_and(|other| other.config.staged().is_some() && other.record.rollout.by == caller.name())
     };
     if released.len() >= MAX_ACTIVE_PER_ACCOUNT && released.iter().filter(is_own).count() >= MAX_ACTIVE_PER_ACCOUNT {
@@ -166,7 +165,7 @@ fn new_record(
     let id = &write.id;
     let policy = request
         .policy
-        .or(namespace_policy(view.state(), &id.namespace)?.unwrap_or_default());
+        .or(namespace_policy(view.records(), &id.namespace)?.unwrap_or_default());
     let mut added_keys = write.compare_keys().added;
     added_keys.truncate(if sees_config_secrets(caller, id) {
         MAX_ADDED_KEYS
@@ -180,7 +179,7 @@ fn new_record(
         owner,
         services: find_services(view, caller, id, &policy, listeners),
         rollout: Rollout {
-            id: view.state().zxid().0,
+            id: view.records().revision().0,
             revision: 0,
             config: id.to_name(),
             state: RolloutState::Running,
@@ -202,7 +201,7 @@ fn new_record(
     })
 }
 
-impl Operations {
+impl Configs {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
     pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
         self.retry_on_conflict(|| self.try_start_rollout(caller, request.clone()))
@@ -219,11 +218,11 @@ impl Operations {
         let write = planned.writes[0].clone();
         let dry_run = ChangeOptions::new(true, None, None);
         let mut change = self.publish(view.clone(), caller, planned, &dry_run).await?;
-        let all = self.catalog.config_listeners(&id).await;
-        let readers = StageableListeners::new(view.state(), &config, None, &all);
+        let all = self.kernel.listeners_of(&config).await;
+        let readers = StageableListeners::new(&view, &config, None, &all);
         // The author may be allowed to change the config without seeing its application.
-        let owner = readers.find_owner(&*self.catalog.unrestricted_view().await?, &id);
-        let listeners = StageableListeners::new(view.state(), &config, owner.as_deref(), &all);
+        let owner = readers.find_owner(&*self.kernel.unrestricted_view(Exception::RolloutOwner).await?, &id);
+        let listeners = StageableListeners::new(&view, &config, owner.as_deref(), &all);
         if change.writes.is_empty() || listeners.hosts.is_empty() {
             return self.publish_unstaged(caller, direct, &listeners).await;
         }
@@ -235,7 +234,7 @@ impl Operations {
             change.warnings.push(warning.to_string());
             change.validation_warnings.push(warning);
         }
-        let previous = OpenRollout::read(view.state(), &id)?;
+        let previous = OpenRollout::read(&view, &id)?;
         let mut open = OpenRollout {
             config,
             record,
@@ -269,19 +268,13 @@ impl Operations {
         Ok(StartedRollout { change, rollout })
     }
 
-    async fn may_lack_listeners(&self) -> bool {
-        let report = self.catalog.subscribers(&[], self.kernel.revision()).await;
-        let is_waiting = report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero());
-        is_waiting || !report.unresponsive_members.is_empty()
-    }
-
     async fn publish_unstaged(
         self: &Arc<Self>,
         caller: &Caller,
         request: PutConfig,
         listeners: &StageableListeners,
     ) -> ApiResult<StartedRollout> {
-        if listeners.hosts.is_empty() && self.may_lack_listeners().await {
+        if listeners.hosts.is_empty() && self.kernel.may_lack_clients().await {
             let cause = message!(
                 RolloutListenersUnknown,
                 "no listener is known, but a member is not responding or its clients are reconnecting; try again, or publish directly"
@@ -325,14 +318,12 @@ impl Operations {
             step: RolloutStep::Started,
         };
         let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
-        let author = Author::Client(caller);
         let mut plan = ConfigPlan::default();
-        plan.add(view.state(), &view.named_by_rule(&release.id), author, &release)?;
+        view.plan_write(&mut plan, &release)?;
         plan.change.records.push(open.write());
-        Ok(self
-            .catalog
-            .commit(author, AuditNote::new(event, Some(&reason)), plan)
-            .await?)
+        self.kernel
+            .commit_configs(caller, AuditNote::new(event, Some(&reason)), plan)
+            .await
     }
 }
 

@@ -3,7 +3,7 @@
 
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{Message, message};
-use orana_catalog::{Audience, Author, CanaryRelease, Config, ConfigPlan, ConfigWrite, StageAudience, View};
+use orana_catalog::{Audience, CanaryRelease, Config, ConfigPlan, ConfigWrite, StageAudience, View};
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
@@ -12,7 +12,6 @@ use orana_transport::ApiResult;
 use super::listeners::{Participant, StageableListeners};
 use super::record::OpenRollout;
 use super::stages::enter_stage;
-use crate::Operations;
 use crate::configs::planned_change::{PlannedChange, PlannedWrite};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -138,23 +137,27 @@ pub(super) fn describe_step(rollout: &Rollout) -> String {
     }
 }
 
-impl Operations {
-    /// Returns the rollout after the transition.
-    pub(super) async fn apply_transition(
-        &self,
+/// The audited command of one transition. The caller of the view on which it was planned may commit it.
+pub(super) struct PlannedTransition {
+    pub(super) note: AuditNote,
+    pub(super) plan: ConfigPlan,
+    /// The rollout after the transition, except for its revision.
+    pub(super) rollout: Rollout,
+}
+
+impl PlannedTransition {
+    pub(super) fn new(
         view: &View,
-        author: Author<'_>,
         mut open: OpenRollout,
         transition: Transition,
         listeners: &StageableListeners,
         reason: Option<&str>,
-    ) -> ApiResult<Rollout> {
+    ) -> ApiResult<PlannedTransition> {
         let change = plan_transition(&mut open, transition, listeners);
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, view)?;
         let rollout = open.record.rollout;
         let note = AuditNote::new(change.event, Some(reason.unwrap_or(&describe_step(&rollout))));
-        let revision = self.catalog.commit(author, note, plan).await?.0;
-        Ok(Rollout { revision, ..rollout })
+        Ok(PlannedTransition { note, plan, rollout })
     }
 }

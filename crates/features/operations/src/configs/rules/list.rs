@@ -13,9 +13,8 @@ use orana_kernel::search_words::SearchWords;
 use orana_traffic::{RuleIndex, RuleValue, clauses, governs, rule_subject, rule_subject_of};
 use orana_transport::ApiResult;
 
-use crate::Operations;
-use crate::configs::validation;
 use crate::configs::versions::summarize_config;
+use crate::configs::{Configs, validation};
 
 /// A rule with its state, before the cost of its row is spent.
 pub(crate) struct FoundRule {
@@ -102,12 +101,12 @@ pub(crate) fn find_rules(
 }
 
 impl FoundRule {
-    pub(crate) fn author(&self, view: &View, caller: &Caller) -> Option<String> {
-        summarize_config(view.state(), &self.id, caller).current.user
+    pub(crate) fn author(&self, view: &View) -> Option<String> {
+        summarize_config(view, &self.id).current.user
     }
 
     /// Its row, without the clauses.
-    pub(crate) fn summarize(&self, view: &View, caller: &Caller) -> RuleSummary {
+    pub(crate) fn summarize(&self, view: &View) -> RuleSummary {
         let key = self.id.dubbo_key();
         let (subject, kind) = rule_subject_of(&key);
         let mut summary = RuleSummary {
@@ -123,7 +122,7 @@ impl FoundRule {
             clauses: Vec::new(),
         };
         if self.state != RuleState::Misplaced {
-            summary.config = summarize_config(view.state(), &self.id, caller);
+            summary.config = summarize_config(view, &self.id);
             summary.services = concerned_services(view, &self.id.namespace, &key).count();
         }
         summary
@@ -148,7 +147,7 @@ fn add_clauses(rule: &mut RuleSummary, book: &RuleIndex, view: &View, caller: &C
     book.add_authors(&id, &mut rule.clauses);
 }
 
-impl Operations {
+impl Configs {
     /// Lists the rules.
     pub async fn list_rules(self: &Arc<Self>, caller: &Caller, request: ListRules) -> ApiResult<RuleList> {
         let view = self.kernel.view(caller).await?;
@@ -163,15 +162,15 @@ impl Operations {
         };
         let book = self.traffic.rule_index(&view).await?;
         let caller = caller.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let words = SearchWords::new(request.q.as_deref());
             let is_wanted = |id: &ConfigId| {
                 let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
                 words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
             let rules = find_rules(&book, &view, request.namespace.as_deref(), is_wanted);
-            let pages = operations.kernel.pages(&request);
-            let mut selected = pages.describing(&rules, |rule| rule.summarize(&view, &caller))?;
+            let pages = this.kernel.pages(&request);
+            let mut selected = pages.describing(&rules, |rule| rule.summarize(&view))?;
             for rule in &mut selected.rows {
                 add_clauses(rule, &book, &view, &caller);
             }

@@ -11,12 +11,12 @@ use orana_core::audit::AuditEvent;
 use orana_traffic::{ROUTING_KINDS, rule_subject_of, set_field};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
-use crate::Operations;
+use crate::configs::Configs;
 use crate::configs::editing::next_version;
 use crate::configs::planned_change::{ChangeOptions, PlannedChange, PlannedWrite};
 use crate::configs::versions::editable_text;
 
-impl Operations {
+impl Configs {
     /// Switches a rule document off or on.
     ///
     /// # Errors

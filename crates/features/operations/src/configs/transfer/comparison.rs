@@ -13,7 +13,7 @@ use orana_kernel::{Blocking, wait_for_turn};
 use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
-use crate::Operations;
+use crate::configs::Configs;
 use crate::configs::versions::unified_diff;
 
 /// After this time, the rows have no differences.
@@ -82,7 +82,7 @@ fn compare(view: &View, caller: &Caller, request: &CompareNamespaces) -> ApiResu
     Ok(rows)
 }
 
-impl Operations {
+impl Configs {
     /// Compares the configurations and rules of two namespaces.
     pub async fn compare_namespaces(
         self: &Arc<Self>,
@@ -97,7 +97,7 @@ impl Operations {
         self.kernel
             .check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
-        let permit = wait_for_turn(&self.limits.transfers, caller).await?;
+        let permit = wait_for_turn(&self.transfers, caller).await?;
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {

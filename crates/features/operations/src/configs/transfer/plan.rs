@@ -7,8 +7,8 @@ use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
 use orana_api::{MessageCode, ProblemCode, message};
 use orana_catalog::{
-    Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Namespace, NamespaceLabel, NewContent,
-    Version, View, text_of,
+    Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, NamespaceLabel, NewContent, Version, View,
+    text_of,
 };
 use orana_core::NamespaceId;
 use orana_kernel::masking::{mask_content, sees_config_secrets};
@@ -168,7 +168,7 @@ fn new_namespaces(
     mut wanted: BTreeMap<NamespaceId, NamespaceLabel>,
 ) -> ApiResult<BTreeMap<NamespaceId, NamespaceLabel>> {
     // A namespace outside the caller's scope counts as missing, so that the response does not reveal whether it exists.
-    wanted.retain(|id, _| !caller.may_use_namespace(id) || !Namespace::is_permanent(view.state(), id));
+    wanted.retain(|id, _| !caller.may_use_namespace(id) || !view.is_permanent_namespace(id));
     if !wanted.is_empty() {
         caller.check_path("*", "/")?;
     }

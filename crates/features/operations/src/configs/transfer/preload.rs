@@ -4,13 +4,14 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::SkippedFile;
 use orana_catalog::{Author, ConfigPlan, NamespaceLabel, View};
 use orana_core::audit::AuditEvent;
+use orana_kernel::SystemCaller;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiResult, parse_namespace};
 use orana_wire::nacos::archive::ArchiveFile;
 
 use super::files::{file_to_input, to_input};
 use super::plan::TransferInput;
-use crate::Operations;
+use crate::configs::Configs;
 use crate::configs::planned_change::{PlannedChange, PlannedWrite};
 use crate::configs::validation::check_encoding;
 
@@ -76,12 +77,12 @@ fn plan_preload(view: &View, event: AuditEvent, input: &TransferInput) -> ApiRes
     Ok(plan)
 }
 
-impl Operations {
+impl Configs {
     /// Creates the configs that are new and their namespaces, as one change of the server itself.
     ///
     /// # Errors
     /// If this member cannot write, or another member has just done the same.
-    pub async fn preload_configs(&self, preload: &ConfigPreload) -> ApiResult<()> {
+    pub async fn preload_configs(&self, system: &SystemCaller, preload: &ConfigPreload) -> ApiResult<()> {
         let input = &preload.0;
         let namespace = input
             .configs
@@ -91,11 +92,11 @@ impl Operations {
         let event = AuditEvent::ConfigsImported {
             namespace: is_one_namespace.then(|| namespace.to_owned()),
         };
-        self.member.catch_up().await?;
-        let plan = plan_preload(&*self.catalog.unrestricted_view().await?, event.clone(), input)?;
+        system.member().catch_up().await?;
+        let plan = plan_preload(&*system.view().await?, event.clone(), input)?;
         if !plan.is_empty() {
             let note = AuditNote::new(event, Some("load-configs"));
-            self.catalog.commit(Author::Server, note, plan).await?;
+            system.catalog().commit(Author::Server, note, plan).await?;
         }
         Ok(())
     }
