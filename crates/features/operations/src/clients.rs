@@ -32,7 +32,6 @@ use orana_transport::ApiResult;
 
 use crate::Operations;
 
-pub(crate) use self::near_match::is_config_of;
 pub(crate) use self::survey::{ClientSurvey, RevisionClock, SurveyCache};
 pub(crate) use self::table::{ClientTable, KnownClient};
 

@@ -14,7 +14,6 @@
 
 mod accounts;
 mod clients;
-mod configs;
 mod deployments;
 mod events;
 mod expiry;
@@ -32,7 +31,6 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
-pub use configs::{ConfigPreload, Configs};
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, ProtocolKind, Role};
 use orana_catalog::Catalog;
+use orana_configs::Configs;
 use orana_kernel::reuse::MAX_REUSE_TIME;
 use orana_kernel::{Kernel, SystemCaller};
 use orana_member::MemberHandle;
@@ -15,7 +16,6 @@ use orana_sites::Sites;
 use orana_traffic::Traffic;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::configs::Configs;
 use crate::deployments::{Deregistrations, DrainObservations};
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};

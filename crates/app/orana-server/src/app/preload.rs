@@ -8,8 +8,8 @@ use std::time::Duration;
 use orana_api::ProblemCode;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::DEFAULT_GROUP;
+use orana_configs::{ConfigPreload, Configs};
 use orana_kernel::SystemCaller;
-use orana_operations::{ConfigPreload, Configs};
 use orana_transport::ApiResult;
 
 use super::ServerError;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, ChangeList, ListAudit, ListChanges};
+use orana_configs::{AuditSearch, describe_change, describe_change_row};
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
@@ -11,7 +12,6 @@ use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
 
-use crate::configs::{AuditSearch, describe_change, describe_change_row};
 use crate::operations::Operations;
 
 /// A part of the audit log for a reader that follows it.

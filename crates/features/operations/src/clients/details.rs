@@ -8,6 +8,7 @@ use orana_access::Caller;
 use orana_api::clients::{ClientDetails, ClientUse, GetClient, ProcessConnection, UseKind, UseState};
 use orana_api::message;
 use orana_catalog::DEFAULT_GROUP;
+use orana_configs::describe_change_row;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::search_words::SearchWords;
@@ -20,7 +21,6 @@ use super::siblings::{ProcessProfile, differences};
 use super::subjects;
 use super::survey::ClientSurvey;
 use crate::Operations;
-use crate::configs::describe_change_row;
 use crate::inventory::problems::complete_problems;
 
 const MAX_COMPARED_SIBLINGS: usize = 100;

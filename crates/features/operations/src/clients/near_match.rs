@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 use orana_api::diagnosis::NearMatch;
 use orana_api::{Message, message};
 use orana_catalog::{ConfigId, ServiceId, ServiceKind, View};
+use orana_configs::{is_profile_of, stem};
 
-/// The file extensions that Spring Cloud Alibaba and other config clients append to a data ID.
-const EXTENSIONS: [&str; 7] = ["yaml", "yml", "properties", "json", "xml", "toml", "conf"];
 /// Shorter names, such as `cart` and `card`, differ in one letter by chance.
 const MIN_TYPO_LENGTH: usize = 5;
 /// Comparing names takes time proportional to the product of their lengths.
@@ -57,25 +56,6 @@ pub(super) struct NameIndex {
     by_base: BTreeMap<String, Vec<RequestedName>>,
     /// The Dubbo 3 applications that provide no known interface.
     unmapped: Vec<ServiceId>,
-}
-
-/// A data ID without its file extension.
-pub(super) fn stem(data_id: &str) -> &str {
-    match data_id.rsplit_once('.') {
-        Some((stem, extension)) if EXTENSIONS.contains(&extension) => stem,
-        _ => data_id,
-    }
-}
-
-/// Whether `stem` is `base`, or `base` with a Spring profile.
-pub(super) fn is_profile_of(stem: &str, base: &str) -> bool {
-    let rest = stem.strip_prefix(base);
-    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('-'))
-}
-
-/// Whether Spring derives this data ID from the application's name.
-pub(crate) fn is_config_of(data_id: &str, application: &str) -> bool {
-    !application.is_empty() && is_profile_of(stem(data_id), application)
 }
 
 /// Names such as `shard1` and `shard2` differ on purpose.

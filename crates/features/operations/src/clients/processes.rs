@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use orana_api::clients::ConnectionMatch;
-
-use super::near_match::is_config_of;
+use orana_configs::is_config_of;
 
 /// What the assignment knows about one connection.
 pub(super) struct ConnectionFacts<'c> {

@@ -4,7 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, is_profile_typo, stem};
+use orana_configs::stem;
+
+use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, is_profile_typo};
 
 /// The names that one process asks for.
 #[derive(Default)]

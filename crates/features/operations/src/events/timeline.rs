@@ -10,6 +10,7 @@ use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::problems::ProblemSeverity;
 use orana_api::timeline::{Delivery, EventType, GetTimeline, MemberEvent, MemberEventKind, Timeline, TimelineEvent};
 use orana_catalog::{Records, configs_of};
+use orana_configs::{AuditSearch, describe_change_row};
 use orana_core::audit::{AuditCategory, AuditEvent};
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::{DeliveryRecord, EventQuery};
@@ -22,7 +23,6 @@ use orana_transport::ApiResult;
 
 use super::{describe, is_crash};
 use crate::Operations;
-use crate::configs::{AuditSearch, describe_change_row};
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
 const TROUBLE_EVENTS: [InstanceEvent; 6] = [

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::ServiceState;
+use orana_configs::describe_change_row;
 use orana_core::audit::AuditEvent;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
@@ -14,7 +15,6 @@ use orana_transport::ApiResult;
 use super::applications::summarize;
 use super::trends::RegistrySample;
 use crate::Operations;
-use crate::configs::describe_change_row;
 
 const LATEST_CHANGES: usize = 6;
 

@@ -9,6 +9,7 @@ use orana_api::events::EventEntry;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_catalog::View;
+use orana_configs::{find_rules, open_canary_releases, stopped_rollouts};
 use orana_core::Timestamp;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
@@ -26,7 +27,6 @@ use super::problems::{
 };
 use super::service_health::ServiceHealth;
 use crate::clients::ClientSurvey;
-use crate::configs::{find_rules, open_canary_releases, stopped_rollouts};
 use crate::deployments::DrainRecord;
 use crate::{Operations, events};
 

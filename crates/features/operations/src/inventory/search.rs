@@ -9,6 +9,7 @@ use orana_access::Caller;
 use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service, View};
+use orana_configs::find_rules;
 use orana_core::is_secret_name;
 use orana_kernel::Blocking;
 use orana_kernel::events::{EventQuery, REMOVALS};
@@ -19,7 +20,6 @@ use orana_traffic::methods_of;
 use orana_transport::{ApiError, ApiResult};
 
 use super::parse_address;
-use crate::configs::find_rules;
 use crate::{Operations, events};
 
 const MAX_HITS: usize = 10;

@@ -1,0 +1,297 @@
+//! One round of checks: finds the health endpoints of a rollout's participants, probes them, and records the results. A
+//! config connection names no instance, so its account and the IP address that it reports are the only link between the two.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::join_all;
+use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
+use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, StageAudience, View};
+use orana_core::Timestamp;
+use orana_kernel::fair_share::turn_order;
+use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
+use orana_member::simulation::{Bug, has_bug};
+use orana_member::wall_time;
+use orana_state::AccountId;
+
+use super::decision::{Checks, RECONNECT_TIME};
+use super::listeners::{ListenerReport, Participant, StageableListeners};
+use super::record::RolloutRecord;
+use super::stages::extend_plan;
+use crate::Configs;
+
+/// In a query, this stands for the addresses of the canaries or of the baseline.
+pub(super) const HOSTS_PLACEHOLDER: &str = "$hosts";
+const MIN_SAMPLE_SIZE: usize = 50;
+const MAX_PROBES_PER_HOST: usize = 4;
+const MAX_SPANS: usize = 12;
+
+/// What one participant has registered at its host.
+pub(super) struct HostEndpoints {
+    /// The position of its first service in [`RolloutRecord::services`].
+    service_group: usize,
+    is_serving: bool,
+    probes: BTreeSet<HttpProbe>,
+}
+
+/// The health endpoints of each participant.
+pub(super) type Endpoints = BTreeMap<Participant, HostEndpoints>;
+
+pub(super) fn overrides_of(policy: &RolloutPolicy) -> EndpointOverrides<'_> {
+    EndpointOverrides {
+        port: policy.health_port,
+        path: policy.health_path.as_deref(),
+    }
+}
+
+/// A drained instance is left out, because it is about to stop and may report that as a failure.
+pub(super) fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
+    let mut endpoints = Endpoints::new();
+    for (service_group, directory) in record.services.iter().enumerate() {
+        for instance in view
+            .in_directory(directory)
+            .flat_map(|service| service.instances.iter())
+        {
+            if instance.is_drained || instance.is_remote() {
+                continue;
+            }
+            for participant in Participant::running(wanted, view, directory, instance) {
+                let Some(probe) = health_probe(instance, overrides_of(&record.rollout.policy), "") else {
+                    continue;
+                };
+                let of_host = endpoints.entry(participant.clone()).or_insert(HostEndpoints {
+                    service_group,
+                    is_serving: false,
+                    probes: BTreeSet::new(),
+                });
+                of_host.is_serving |= instance.is_serving();
+                if of_host.probes.len() < MAX_PROBES_PER_HOST {
+                    of_host.probes.insert(probe);
+                }
+            }
+        }
+    }
+    endpoints
+}
+
+fn classify(outcome: ProbeOutcome) -> CheckResult {
+    match outcome {
+        ProbeOutcome::Status(200..300) => CheckResult::Passed,
+        ProbeOutcome::Status(_) if has_bug(Bug::BlindRollout) => CheckResult::Passed,
+        ProbeOutcome::Status(500..) => CheckResult::Failed,
+        ProbeOutcome::Status(_) | ProbeOutcome::NotHttp => CheckResult::Inconclusive,
+        ProbeOutcome::TimedOut => CheckResult::TimedOut,
+        ProbeOutcome::Refused | ProbeOutcome::Unreachable => CheckResult::Unreachable,
+        ProbeOutcome::NotAllowed => CheckResult::NotAllowed,
+    }
+}
+
+/// The result for a participant, from those of its endpoints. `report` is `None` if it no longer listens.
+fn result_of(instance: &WatchedInstance, probed: &[CheckResult], report: Option<&ListenerReport>) -> CheckResult {
+    let most_telling = probed
+        .iter()
+        .min_by_key(|result| (!result.is_failure(), **result != CheckResult::Passed));
+    let result = most_telling.copied().unwrap_or(CheckResult::NoEndpoint);
+    let is_canary = instance.canary_since.is_some();
+    if report.is_some_and(|report| report.has_rejected) {
+        CheckResult::Rejected
+    } else if result.is_failure() || (result == CheckResult::Passed && !is_canary) {
+        // These results count even while the config connection is down, as it is when a member fails.
+        result
+    } else if report.is_none() {
+        CheckResult::Gone
+    } else if is_canary && report.is_some_and(|report| report.is_behind) {
+        CheckResult::NotDelivered
+    } else {
+        result
+    }
+}
+
+fn append(checks: &mut Vec<CheckSpan>, result: CheckResult, now: Timestamp) {
+    if checks.last().is_none_or(|last| last.result != result) {
+        checks.push(CheckSpan { since: now, result });
+        checks.drain(..checks.len().saturating_sub(MAX_SPANS));
+    }
+}
+
+/// Each service needs a canary and a baseline.
+fn sample_size(record: &RolloutRecord) -> usize {
+    MIN_SAMPLE_SIZE.max(2 * record.services.len())
+}
+
+fn forget_lost_baseline(rollout: &mut Rollout, now: Timestamp) {
+    rollout.instances.retain(|one| {
+        let gone_for = Checks(&one.checks).lasted(|result| result == CheckResult::Gone, now);
+        one.canary_since.is_some() || gone_for < Some(RECONNECT_TIME)
+    });
+}
+
+/// The unwatched participants, in the order in which they join the sample. Services and accounts take turns, because a
+/// change to a shared config may break only one of them. Participants that cannot be probed come last.
+fn sample_order<'p>(
+    watched: &[WatchedInstance],
+    listening: impl Iterator<Item = &'p Participant>,
+    endpoints: &Endpoints,
+) -> Vec<&'p Participant> {
+    let watched = BTreeSet::from_iter(watched.iter().map(Participant::of));
+    let group_of = |one: &Participant| endpoints.get(one).map(|found| found.service_group);
+    let is_serving = |one: &Participant| endpoints.get(one).is_some_and(|found| found.is_serving);
+    let mut all = Vec::from_iter(listening);
+    // The watched ones have had their turns.
+    all.sort_by_key(|one| (!watched.contains(one), !is_serving(one)));
+    let owner_and_size = |position: usize| ((group_of(all[position]), &all[position].account), 1);
+    let turns = turn_order(0..all.len(), owner_and_size).map(|position| all[position]);
+    let mut unwatched = Vec::from_iter(turns.filter(|one| !watched.contains(one)));
+    unwatched.sort_by_key(|one| group_of(one).is_none());
+    unwatched
+}
+
+/// Brackets keep a dot literal in any kind of PromQL string. The hosts are IP addresses, so nothing else needs escaping.
+fn query_for(query: &str, hosts: &[&str]) -> String {
+    query.replace(HOSTS_PLACEHOLDER, &format!("({})", hosts.join("|").replace('.', "[.]")))
+}
+
+impl Configs {
+    /// Checks the watched instances and runs the query. `audience` is `None` once the rollout has ended.
+    pub(super) async fn run_checks(
+        &self,
+        view: &View,
+        record: &mut RolloutRecord,
+        audience: Option<&StageAudience>,
+        listeners: &StageableListeners,
+    ) {
+        if audience.is_some() {
+            extend_plan(&mut record.rollout, listeners.hosts.len());
+            forget_lost_baseline(&mut record.rollout, wall_time());
+        }
+        // A full sample needs no further endpoints, which saves decoding thousands of instances.
+        let mut wanted = BTreeSet::from_iter(record.rollout.instances.iter().map(Participant::of));
+        let vacancies = sample_size(record).saturating_sub(wanted.len());
+        if vacancies > 0 {
+            wanted.extend(listeners.participants());
+        }
+        let endpoints = find_endpoints(view, record, &wanted);
+        let rollout = &mut record.rollout;
+        if let Some(audience) = audience.filter(|_| vacancies > 0) {
+            let unwatched = sample_order(&rollout.instances, listeners.reports.keys(), &endpoints);
+            rollout
+                .instances
+                .extend(unwatched.into_iter().take(vacancies).map(|one| WatchedInstance {
+                    canary_since: audience.includes(&one.host).then(wall_time),
+                    host: one.host.clone(),
+                    account: one.account.clone(),
+                    service_group: None,
+                    is_serving: false,
+                    was_healthy: false,
+                    checks: Vec::new(),
+                }));
+        }
+        for instance in &mut rollout.instances {
+            if let Some(found) = endpoints.get(&Participant::of(instance)) {
+                instance.service_group = Some(found.service_group);
+                instance.is_serving = found.is_serving;
+            }
+        }
+        let namespace = &rollout.config.namespace;
+        let probes = rollout.instances.iter().map(|instance| {
+            let targets = endpoints
+                .get(&Participant::of(instance))
+                .into_iter()
+                .flat_map(|found| &found.probes);
+            let owner = ProbeOwner::new(instance.account.as_deref().map(AccountId::new), namespace);
+            join_all(targets.map(|target| self.kernel.probe(owner.clone(), target)))
+        });
+        let (outcomes, of_canaries, of_baseline) = tokio::join!(
+            join_all(probes),
+            self.run_query(rollout, true),
+            self.run_query(rollout, false)
+        );
+
+        let now = wall_time();
+        for (instance, outcomes) in rollout.instances.iter_mut().zip(outcomes) {
+            let report = listeners.reports.get(&Participant::of(instance));
+            let result = result_of(instance, &Vec::from_iter(outcomes.into_iter().map(classify)), report);
+            instance.was_healthy |= result == CheckResult::Passed;
+            append(&mut instance.checks, result, now);
+        }
+        if let Some((of_canaries, of_baseline)) = of_canaries.zip(of_baseline) {
+            append(&mut rollout.canary_query, of_canaries, now);
+            append(&mut rollout.baseline_query, of_baseline, now);
+        }
+    }
+
+    /// `None` if the rollout has no query.
+    async fn run_query(&self, rollout: &Rollout, of_canaries: bool) -> Option<CheckResult> {
+        let query = rollout.policy.query.as_ref()?;
+        let group = rollout
+            .instances
+            .iter()
+            .filter(|one| one.canary_since.is_some() == of_canaries);
+        let hosts = Vec::from_iter(group.map(|one| one.host.as_str()));
+        if hosts.is_empty() {
+            return Some(CheckResult::Inconclusive);
+        }
+        Some(match self.traffic.query_prometheus(&query_for(query, &hosts)).await {
+            Ok(Some(value)) if value > rollout.policy.query_max.unwrap_or_default() => CheckResult::Failed,
+            Ok(Some(_)) => CheckResult::Passed,
+            Ok(None) => CheckResult::Inconclusive,
+            Err(_) => CheckResult::Unreachable,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use CheckResult::{Failed, Gone, Inconclusive, NoEndpoint, NotDelivered, Passed};
+
+    use super::super::decision::tests::rollout;
+    use super::*;
+
+    #[test]
+    fn a_canary_passes_only_while_it_has_the_new_content() {
+        let rollout = rollout(&["0:passed"], &["0:passed"]);
+        for (probed, is_listening, is_behind, expected) in [
+            (&[Passed][..], true, false, [Passed, Passed]),
+            (&[Passed], true, true, [NotDelivered, Passed]),
+            (&[Passed], false, false, [Gone, Passed]),
+            (&[Passed, Failed], false, false, [Failed, Failed]),
+            (&[Inconclusive, Passed], true, false, [Passed, Passed]),
+            (&[], true, false, [NoEndpoint, NoEndpoint]),
+            (&[], false, false, [Gone, Gone]),
+        ] {
+            let report = is_listening.then(|| ListenerReport {
+                is_behind,
+                ..ListenerReport::default()
+            });
+            let results = rollout
+                .instances
+                .iter()
+                .map(|one| result_of(one, probed, report.as_ref()));
+            assert_eq!(Vec::from_iter(results), expected, "{probed:?}");
+        }
+    }
+
+    #[test]
+    fn services_take_turns_in_the_sample() {
+        let listening = ["a-job", "cart1", "cart2", "cart3", "pay1", "pay2"].map(|host| Participant {
+            host: host.to_owned(),
+            account: None,
+        });
+        let endpoints = listening.iter().skip(1).map(|one| {
+            let found = HostEndpoints {
+                service_group: usize::from(one.host.starts_with("pay")),
+                is_serving: one.host != "cart1",
+                probes: BTreeSet::new(),
+            };
+            (one.clone(), found)
+        });
+        let order = sample_order(&[], listening.iter(), &endpoints.collect());
+        let order = Vec::from_iter(order.iter().map(|one| one.host.as_str()));
+        assert_eq!(order.join(" "), "cart2 pay1 cart3 pay2 cart1 a-job");
+    }
+
+    #[test]
+    fn a_query_gets_the_hosts_as_a_regular_expression() {
+        let query = query_for(r#"up{instance=~"$hosts:.*"}"#, &["10.0.0.1", "10.0.0.2"]);
+        assert_eq!(query, r#"up{instance=~"(10[.]0[.]0[.]1|10[.]0[.]0[.]2):.*"}"#);
+    }
+}

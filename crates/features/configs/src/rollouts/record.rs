@@ -1,0 +1,147 @@
+//! The stored form of a rollout.
+
+use std::time::Duration;
+
+use orana_access::Caller;
+use orana_api::message;
+use orana_api::rollouts::{Rollout, RolloutState};
+use orana_catalog::{CatalogError, Config, ConfigId, FeatureRecord, Records, View};
+use orana_core::{NamespaceId, Timestamp};
+use orana_state::system::RecordRef;
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory, Zxid};
+use orana_wire::nacos::content_md5;
+use serde::{Deserialize, Serialize};
+
+/// How long an automatic rollback is a problem.
+const ROLLBACK_NOTICE: Duration = Duration::from_hours(1);
+
+/// The content is in the config's canary release.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct RolloutRecord {
+    pub(super) rollout: Rollout,
+    /// The revision of the config when the rollout started.
+    pub(super) base: Zxid,
+    pub(super) content_md5: String,
+    /// Pays for the steps that the server takes.
+    pub(super) account: String,
+    /// The path of the application that the config is named after. It is fixed at the start, so that other readers do not
+    /// take over while that application is reconnecting.
+    pub(super) owner: Option<String>,
+    /// The services whose instances are probed. The author could see them, so the checks stay within the author's scope.
+    pub(super) services: Vec<ServiceDirectory>,
+}
+
+impl Record for RolloutRecord {
+    const AREA: Area = Area::Rollouts;
+    const VERSION: u8 = 1;
+}
+
+impl FeatureRecord for RolloutRecord {
+    fn is_visible(records: &Records, _: &Caller, key: &[&str], _: &[u8]) -> bool {
+        let &[namespace, name] = key else {
+            return false;
+        };
+        config_of(namespace, name).is_some_and(|id| records.shows_config(&id))
+    }
+}
+
+/// A rollout and its config at one revision.
+pub(super) struct OpenRollout {
+    pub(super) config: Config,
+    pub(super) record: RolloutRecord,
+    /// The command that last wrote the record; 0 for a config's first rollout.
+    pub(super) changed: Zxid,
+}
+
+fn record_name(id: &ConfigId) -> String {
+    format!("{}/{}", id.group, id.data_id)
+}
+
+/// The write that deletes a rollout, unless it has changed since `changed`.
+pub(super) fn deletion(id: &ConfigId, changed: Zxid) -> RecordWrite {
+    RolloutRecord::delete(&[&id.namespace, &record_name(id)]).expecting(changed)
+}
+
+/// The reverse of [`record_name`].
+fn config_of(namespace: &str, name: &str) -> Option<ConfigId> {
+    let (group, data_id) = name.split_once('/')?;
+    ConfigId::new(&NamespaceId::from_stored(namespace), group, data_id).ok()
+}
+
+/// The configs that have a rollout record, in one namespace or in all.
+pub(super) fn stored_rollouts<'r>(records: &'r Records, namespace: Option<&str>) -> Vec<(ConfigId, RecordRef<'r>)> {
+    let stored = records.entries_by_namespace::<RolloutRecord>();
+    let wanted = stored.filter(|(name, _)| namespace.is_none_or(|wanted| wanted == *name));
+    wanted
+        .filter_map(|(name, record)| Some((config_of(name, record.name)?, record)))
+        .collect()
+}
+
+/// The state of a config's latest rollout.
+pub(crate) fn rollout_state(view: &View, id: &ConfigId) -> Result<Option<RolloutState>, CatalogError> {
+    Ok(OpenRollout::read(view, id)?.map(|open| open.current().state))
+}
+
+/// The rollouts in the view that need an operator: those that are paused or were just rolled back.
+pub fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
+    let with_release = view.configs_with_canary_release(namespace);
+    let mut stopped = Vec::new();
+    for (id, record) in stored_rollouts(view.records(), namespace) {
+        let is_recent = now - record.changed_at < ROLLBACK_NOTICE;
+        if (is_recent || with_release.contains(&id))
+            && let Ok(Some(open)) = OpenRollout::read(view, &id)
+        {
+            let rollout = open.current();
+            let is_unfixed = rollout.state == RolloutState::RolledBack && open.config.changed == open.record.base;
+            if is_unfixed || rollout.state == RolloutState::Paused {
+                stopped.push(rollout);
+            }
+        }
+    }
+    stopped
+}
+
+impl OpenRollout {
+    pub(super) fn read(view: &View, id: &ConfigId) -> Result<Option<OpenRollout>, CatalogError> {
+        let Some(stored) = view
+            .records()
+            .get::<RolloutRecord>(&[&id.namespace, &record_name(id)])?
+        else {
+            return Ok(None);
+        };
+        Ok(Some(OpenRollout {
+            config: view.config(id)?,
+            record: stored.value,
+            changed: stored.changed,
+        }))
+    }
+
+    /// Whether another write has ended the rollout, and the record does not say so yet.
+    pub(super) fn is_overtaken(&self) -> bool {
+        self.record.rollout.state.is_active() && self.config.staged().is_none()
+    }
+
+    /// The rollout as clients experience it.
+    pub(super) fn current(&self) -> Rollout {
+        let mut rollout = self.record.rollout.clone();
+        rollout.revision = self.changed.0;
+        if self.is_overtaken() {
+            let live = self.config.version().map(|version| content_md5(&version.content));
+            (rollout.state, rollout.cause) = if live.as_ref() == Some(&self.record.content_md5) {
+                (RolloutState::Completed, None)
+            } else {
+                let cause = message!(RolloutSuperseded, "another change of the config ended it");
+                (RolloutState::Superseded, Some(cause))
+            };
+        }
+        rollout
+    }
+
+    /// Stores the record, unless someone else has changed it since it was read.
+    pub(super) fn write(&self) -> RecordWrite {
+        let id = &self.config.id;
+        self.record
+            .put(&[&id.namespace, &record_name(id)])
+            .expecting(self.changed)
+    }
+}

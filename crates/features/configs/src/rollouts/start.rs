@@ -1,0 +1,348 @@
+//! Starts a rollout: reviews the change as a direct publish would, finds the instances, and writes the first stage.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use orana_access::Caller;
+use orana_api::configs::PutConfig;
+use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
+use orana_api::{Message, ProblemCode, message};
+use orana_catalog::{Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View};
+use orana_core::NamespaceId;
+use orana_core::audit::{AuditEvent, RolloutStep};
+use orana_kernel::health_endpoint::health_probe;
+use orana_kernel::lookup::may_read_details;
+use orana_kernel::masking::sees_config_secrets;
+use orana_member::wall_time;
+use orana_state::audit::AuditNote;
+use orana_state::{ServiceDirectory, Zxid};
+use orana_transport::{ApiError, ApiResult, shorten};
+use orana_wire::nacos::content_md5;
+
+use super::checks::{find_endpoints, overrides_of};
+use super::listeners::{Participant, StageableListeners};
+use super::policy::namespace_policy;
+use super::record::{OpenRollout, RolloutRecord};
+use super::stages::{enter_stage, plan_stages};
+use super::transition::describe_step;
+use crate::Configs;
+use crate::canary::{check_no_rollout, open_release};
+use crate::data_ids::is_config_of;
+use crate::editing::{named_attributes, plan_put};
+use crate::planned_change::{ChangeOptions, PlannedWrite};
+
+const MAX_ACTIVE_PER_ACCOUNT: usize = 100;
+const MAX_SERVICES: usize = 200;
+const MAX_ADDED_KEYS: usize = 20;
+
+fn as_direct_publish(request: &StartRollout) -> PutConfig {
+    PutConfig {
+        config: request.config.clone(),
+        content: request.content.clone().into(),
+        format: request.format.clone(),
+        description: request.description.clone(),
+        tags: request.tags.clone(),
+        application: request.application.clone(),
+        if_match: request.if_match.clone(),
+        if_none_match: request.if_none_match.clone(),
+        force: request.force,
+        dry_run: request.dry_run,
+        revert_after: None,
+        reason: request.reason.clone(),
+    }
+}
+
+fn check_can_start(view: &View, caller: &Caller, config: &Config) -> ApiResult<()> {
+    check_no_rollout(config)?;
+    if open_release(config).is_some() {
+        return Err(ApiError::conflict(message!(
+            RolloutCanaryOpen,
+            "`{data_id}` has a canary release; stop or promote it first",
+            data_id = config.id.display_data_id()
+        )));
+    }
+    let released = view.configs_with_canary_release(Some(&config.id.namespace));
+    let is_own = |id: &&ConfigId| {
+        let other = OpenRollout::read(view, id).ok().flatten();
+        other.is_some_and(|other| other.config.staged().is_some() && other.record.rollout.by == caller.name())
+    };
+    if released.len() >= MAX_ACTIVE_PER_ACCOUNT && released.iter().filter(is_own).count() >= MAX_ACTIVE_PER_ACCOUNT {
+        return Err(ApiError::conflict(message!(
+            TooManyRollouts,
+            "you already have {count} rollouts in progress in this namespace; wait for one to end",
+            count = MAX_ACTIVE_PER_ACCOUNT
+        )));
+    }
+    Ok(())
+}
+
+/// How likely it is that a service on a listener's host is that listener, from least to most likely.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    /// Eureka and ZooKeeper clients always register in `public`, wherever their configs are.
+    NamedInPublic,
+    SameNamespace,
+    NamedInSameNamespace,
+}
+
+/// `is_named` says whether the service is named like the config or its listener. A service in an unrelated namespace never
+/// fits, because another team can register any name at any address there, and would then control the rollout.
+fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option<Fit> {
+    match (service == config, is_named) {
+        (true, true) => Some(Fit::NamedInSameNamespace),
+        (true, false) => Some(Fit::SameNamespace),
+        (false, _) => (is_named && service.is_public()).then_some(Fit::NamedInPublic),
+    }
+}
+
+/// The services to probe: of those that each participant has registered, the ones that fit best and have a health endpoint.
+fn find_services(
+    view: &View,
+    caller: &Caller,
+    id: &ConfigId,
+    policy: &RolloutPolicy,
+    listeners: &StageableListeners,
+) -> Vec<ServiceDirectory> {
+    let participants = listeners.participants();
+    let mut by_participant: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for service in view.services().filter(|service| may_read_details(service, caller)) {
+        for instance in service.instances.iter() {
+            for participant in Participant::running(&participants, view, service.id.directory(), instance) {
+                let name = &**instance.application();
+                let is_named =
+                    is_config_of(&id.data_id, name) || listeners.reports[participant].applications.contains(name);
+                if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
+                    let probed = health_probe(instance, overrides_of(policy), "").map(|_| service.id.directory());
+                    by_participant.entry(participant).or_default().push((fit, probed));
+                }
+            }
+        }
+    }
+    let mut directories = BTreeSet::new();
+    for candidates in by_participant.values() {
+        let best = candidates.iter().map(|(fit, _)| *fit).max();
+        directories.extend(
+            candidates
+                .iter()
+                .filter(|(fit, _)| Some(*fit) == best)
+                .filter_map(|(_, probed)| *probed),
+        );
+    }
+    directories.into_iter().take(MAX_SERVICES).cloned().collect()
+}
+
+/// What the rollout will not protect.
+fn limitations(view: &View, record: &RolloutRecord, listeners: &StageableListeners) -> Vec<Message> {
+    let mut warnings = Vec::new();
+    if listeners.unstageable > 0 {
+        warnings.push(message!(
+            RolloutNotStaged,
+            "listeners that cannot be staged, such as ZooKeeper clients or other teams, get the change last and unchecked: {count}",
+            count = listeners.unstageable
+        ));
+    }
+    let checked = find_endpoints(view, record, &listeners.participants()).len();
+    if checked < listeners.reports.len() {
+        warnings.push(message!(
+            RolloutUnchecked,
+            "{count} of {total} instances cannot be checked, because their account has no HTTP service at their address",
+            count = listeners.reports.len() - checked,
+            total = listeners.reports.len()
+        ));
+    }
+    warnings
+}
+
+/// A rollout before its first stage.
+fn new_record(
+    view: &View,
+    caller: &Caller,
+    request: StartRollout,
+    write: &PlannedWrite,
+    owner: Option<String>,
+    listeners: &StageableListeners,
+) -> ApiResult<RolloutRecord> {
+    let id = &write.id;
+    let policy = request
+        .policy
+        .or(namespace_policy(view.records(), &id.namespace)?.unwrap_or_default());
+    let mut added_keys = write.compare_keys().added;
+    added_keys.truncate(if sees_config_secrets(caller, id) {
+        MAX_ADDED_KEYS
+    } else {
+        0
+    });
+    Ok(RolloutRecord {
+        base: write.changed,
+        content_md5: content_md5(&request.content),
+        account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
+        owner,
+        services: find_services(view, caller, id, &policy, listeners),
+        rollout: Rollout {
+            id: view.records().revision().0,
+            revision: 0,
+            config: id.to_name(),
+            state: RolloutState::Running,
+            cause: None,
+            since: wall_time(),
+            by: caller.name().to_owned(),
+            reason: request
+                .reason
+                .filter(|reason| !reason.is_empty())
+                .map(|reason| shorten(&reason)),
+            stages: plan_stages(listeners.hosts.len(), &policy),
+            stage: 0,
+            policy,
+            instances: Vec::new(),
+            canary_query: Vec::new(),
+            baseline_query: Vec::new(),
+            added_keys,
+        },
+    })
+}
+
+impl Configs {
+    /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
+    pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
+        self.retry_on_conflict(|| self.try_start_rollout(caller, request.clone()))
+            .await
+    }
+
+    async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
+        let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
+        self.check_policy(caller, &request.policy)?;
+        let config = view.config(&id)?;
+        check_can_start(&view, caller, &config)?;
+        let direct = as_direct_publish(&request);
+        let planned = plan_put(&config, direct.clone(), caller)?;
+        let write = planned.writes[0].clone();
+        let dry_run = ChangeOptions::new(true, None, None);
+        let mut change = self.publish(view.clone(), caller, planned, &dry_run).await?;
+        let all = self.kernel.listeners_of(&config).await;
+        let readers = StageableListeners::new(&view, &config, None, &all);
+        // The author may be allowed to change the config without seeing its application.
+        let owner = readers.find_owner(&*self.kernel.unrestricted_view(Exception::RolloutOwner).await?, &id);
+        let listeners = StageableListeners::new(&view, &config, owner.as_deref(), &all);
+        if change.writes.is_empty() || listeners.hosts.is_empty() {
+            return self.publish_unstaged(caller, direct, &listeners).await;
+        }
+
+        let is_dry_run = request.dry_run;
+        let record = new_record(&view, caller, request, &write, owner, &listeners)?;
+        change.dry_run = is_dry_run;
+        for warning in limitations(&view, &record, &listeners) {
+            change.warnings.push(warning.to_string());
+            change.validation_warnings.push(warning);
+        }
+        let previous = OpenRollout::read(&view, &id)?;
+        let mut open = OpenRollout {
+            config,
+            record,
+            changed: previous.map_or(Zxid(0), |previous| previous.changed),
+        };
+        if !is_dry_run {
+            let release = ConfigWrite {
+                id: id.clone(),
+                audience: None,
+                version: write.after,
+                named: Some(named_attributes(&direct)),
+                expected: Some(
+                    open.config
+                        .overtaken
+                        .as_ref()
+                        .map_or(Zxid(0), |release| release.changed),
+                ),
+            };
+            change.revision = self
+                .write_first_stage(&view, caller, &mut open, release, &listeners)
+                .await?
+                .0;
+            if let Err(error) = self.discard_draft(caller, &id).await {
+                tracing::debug!(%error, "a rollout has started, but its draft could not be deleted");
+            }
+        }
+        let rollout = Some(Rollout {
+            revision: change.revision,
+            ..open.record.rollout
+        });
+        Ok(StartedRollout { change, rollout })
+    }
+
+    async fn publish_unstaged(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: PutConfig,
+        listeners: &StageableListeners,
+    ) -> ApiResult<StartedRollout> {
+        if listeners.hosts.is_empty() && self.kernel.may_lack_clients().await {
+            let cause = message!(
+                RolloutListenersUnknown,
+                "no listener is known, but a member is not responding or its clients are reconnecting; try again, or publish directly"
+            );
+            return Err(ApiError::new(ProblemCode::Unavailable, cause));
+        }
+        let mut change = self.put_config(caller, request).await?.change;
+        if listeners.unstageable > 0 && !change.writes.is_empty() {
+            let warning = message!(
+                RolloutNothingToStage,
+                "only Nacos and HTTP clients can be staged and none is listening, so all listeners get this change at once"
+            );
+            change.warnings.push(warning.to_string());
+            change.validation_warnings.push(warning);
+        }
+        Ok(StartedRollout { change, rollout: None })
+    }
+
+    /// Checks the instances first, because only the failure of a canary that was healthy says anything about the change.
+    async fn write_first_stage(
+        &self,
+        view: &View,
+        caller: &Caller,
+        open: &mut OpenRollout,
+        mut release: ConfigWrite,
+        listeners: &StageableListeners,
+    ) -> ApiResult<Zxid> {
+        let mut audience = StageAudience {
+            base: open.record.base,
+            addresses: Some(BTreeSet::new()),
+        };
+        self.run_checks(view, &mut open.record, Some(&audience), listeners)
+            .await;
+        let rollout = &mut open.record.rollout;
+        rollout.since = wall_time();
+        enter_stage(rollout, &mut audience, &listeners.hosts, rollout.since);
+        release.audience = Some(Audience::Stage(audience));
+
+        let event = AuditEvent::RolloutChanged {
+            config: rollout.config.clone(),
+            step: RolloutStep::Started,
+        };
+        let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
+        let mut plan = ConfigPlan::default();
+        view.plan_write(&mut plan, &release)?;
+        plan.change.records.push(open.write());
+        self.kernel
+            .commit_configs(caller, AuditNote::new(event, Some(&reason)), plan)
+            .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_service_in_an_unrelated_namespace_is_never_probed() {
+        for (service, config, is_named, expected) in [
+            ("prod", "prod", true, Some(Fit::NamedInSameNamespace)),
+            ("prod", "prod", false, Some(Fit::SameNamespace)),
+            ("public", "prod", true, Some(Fit::NamedInPublic)),
+            ("public", "prod", false, None),
+            ("dev", "prod", true, None),
+            ("dev", "public", true, None),
+        ] {
+            let [service, config] = [service, config].map(NamespaceId::from_stored);
+            assert_eq!(fit_of(&service, &config, is_named), expected, "{service} for {config}");
+        }
+    }
+}

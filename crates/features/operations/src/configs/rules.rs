@@ -1,6 +1,0 @@
-//! Lists and edits rules. A rule is a config, so each change takes the path in `planned_change.rs`.
-
-mod list;
-mod switch;
-
-pub(crate) use list::find_rules;
