@@ -2,7 +2,66 @@
 
 mod drains;
 mod gates;
+mod overrides;
 mod persistent_instances;
+mod routes;
 mod suspects;
 
-pub(crate) use drains::{Deregistrations, DrainObservations, DrainRecord, drain_id, end_of_drain, proven_providers};
+use std::sync::Arc;
+use std::time::Duration;
+
+use orana_kernel::{Kernel, SystemCaller};
+use orana_member::supervisor::Supervisor;
+use orana_sites::Sites;
+use orana_traffic::Traffic;
+
+pub(crate) use drains::{Deregistrations, DrainObservations, count_drains_in, proven_providers, visible_drains};
+pub(crate) use overrides::OverriddenInstance;
+
+/// How long consumers need to use a list that they have received.
+#[derive(Clone, Copy, Debug)]
+pub struct ApplyTimes {
+    /// For Dubbo consumers.
+    pub dubbo: Duration,
+    /// For all others.
+    pub other: Duration,
+}
+
+/// Takes instances out of service, and lets new ones in.
+pub struct Deployments {
+    kernel: Arc<Kernel>,
+    sites: Arc<Sites>,
+    traffic: Arc<Traffic>,
+    apply_times: ApplyTimes,
+    drains: DrainObservations,
+    deregistrations: Arc<Deregistrations>,
+}
+
+impl Deployments {
+    /// Creates the feature. A drain waits for the consumers of other `sites`, and asks `traffic` whether rules would
+    /// leave a consumer without a provider.
+    pub fn new(
+        kernel: Arc<Kernel>,
+        sites: Arc<Sites>,
+        traffic: Arc<Traffic>,
+        apply_times: ApplyTimes,
+    ) -> Arc<Deployments> {
+        Arc::new(Deployments {
+            kernel,
+            sites,
+            traffic,
+            apply_times,
+            drains: DrainObservations::default(),
+            deregistrations: Arc::default(),
+        })
+    }
+
+    /// Spawns the tasks that follow and end drains, report on the drains of other sites, and open readiness gates.
+    pub fn spawn_tasks(self: &Arc<Self>, system: &SystemCaller, tasks: &Supervisor) {
+        system.member().add_instance_observer(self.deregistrations.clone());
+        system.spawn(tasks, "drains", self, Deployments::follow_drains);
+        system.spawn(tasks, "site-drain-reports", self, Deployments::report_to_sites);
+        system.spawn(tasks, "readiness-gates", self, Deployments::open_gates);
+        system.spawn(tasks, "gate-cleanup", self, Deployments::forget_departures);
+    }
+}

@@ -26,7 +26,6 @@ mod urgency;
 use orana_kernel::lookup::parse_address;
 
 pub(crate) use health_cache::HealthCache;
-pub(crate) use instances::{reject_remote, setting_change};
 pub use problem_report::{ServiceGauges, ServiceMetrics};
 pub(crate) use service_health::EvaluationCache;
 pub(crate) use trends::TrendHistory;

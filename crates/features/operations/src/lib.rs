@@ -16,7 +16,6 @@ mod accounts;
 mod clients;
 mod deployments;
 mod events;
-mod expiry;
 mod inventory;
 mod last_changes;
 mod limits;
@@ -31,6 +30,7 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
+pub use deployments::{ApplyTimes, Deployments};
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use orana_access::{AccessControl, ProtocolKind, Role};
 use orana_catalog::Catalog;
@@ -16,7 +16,7 @@ use orana_sites::Sites;
 use orana_traffic::Traffic;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::deployments::{Deregistrations, DrainObservations};
+use crate::deployments::Deployments;
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;
@@ -30,10 +30,6 @@ pub struct OperationsConfig {
     pub directory: PathBuf,
     /// The ports for clients.
     pub ports: Vec<ClientPort>,
-    /// The time that a Dubbo consumer needs to use a list that it has read.
-    pub dubbo_apply_time: Duration,
-    /// The same for all other consumers.
-    pub plain_apply_time: Duration,
     /// The address of the monitor service.
     pub monitor: Option<SocketAddr>,
 }
@@ -63,6 +59,7 @@ pub struct Operations {
     pub traffic: Arc<Traffic>,
     /// TEMPORARY
     pub configs: Arc<Configs>,
+    pub(crate) deployments: Arc<Deployments>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -74,8 +71,6 @@ pub struct Operations {
     pub(crate) deliveries: Arc<DeliveryTracker>,
     pub(crate) surveys: SurveyCache,
     pub(crate) revision_clock: RevisionClock,
-    pub(crate) drains: DrainObservations,
-    pub(crate) deregistrations: Arc<Deregistrations>,
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
     pub(crate) last_changes: Arc<LastChanges>,
@@ -89,6 +84,7 @@ impl Operations {
         sites: Arc<Sites>,
         traffic: Arc<Traffic>,
         configs: Arc<Configs>,
+        deployments: Arc<Deployments>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
@@ -102,8 +98,6 @@ impl Operations {
             deliveries: Arc::default(),
             surveys: SurveyCache::default(),
             revision_clock: RevisionClock::default(),
-            drains: DrainObservations::default(),
-            deregistrations: Arc::default(),
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
             last_changes: Arc::default(),
@@ -112,6 +106,7 @@ impl Operations {
             sites,
             traffic,
             configs,
+            deployments,
             catalog,
             access,
             config,
@@ -119,9 +114,7 @@ impl Operations {
         });
         operations.answer_members();
         operations.member.add_instance_observer(operations.deliveries.clone());
-        operations
-            .member
-            .add_instance_observer(operations.deregistrations.clone());
+
         operations.member.add_instance_observer(operations.last_changes.clone());
         operations.offer_setup();
         operations
@@ -130,12 +123,8 @@ impl Operations {
     /// Spawns the tasks that write events and statistics, expire drains and temporary changes, and sync other sites.
     pub fn spawn_tasks(self: &Arc<Self>, system: &SystemCaller, tasks: &Supervisor) {
         system.spawn(tasks, "delivery-tracking", &self.deliveries, DeliveryTracker::run);
-        tasks.spawn_restarting("change-expiry", self, |operations| async move {
-            operations.expire().await;
-        });
-        tasks.spawn_restarting("site-drain-reports", self, |operations| async move {
-            operations.report_to_sites().await;
-        });
+        system.spawn(tasks, "revision-clock", self, Operations::run_revision_clock);
+        system.spawn(tasks, "mute-expiry", self, Operations::expire_mutes);
         tasks.spawn_restarting("metric-history", self, |operations| async move {
             operations.sample_metrics().await;
         });
@@ -151,8 +140,5 @@ impl Operations {
             }
         });
         system.spawn(tasks, "webhooks", self, Operations::send_webhooks);
-        tasks.spawn_restarting("readiness-gates", self, |operations| async move {
-            operations.open_gates().await;
-        });
     }
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_access::Role::{Admin, Operator, Reader, Viewer};
+use orana_access::Role::{Admin, Operator, Viewer};
 use orana_api::{ExplainProblem, ProblemHint};
 use orana_core::Secret;
 use orana_transport::ApiError;
@@ -18,9 +18,7 @@ impl Operations {
     /// The routes of all operations.
     pub fn routes(self: &Arc<Self>) -> Routes {
         let mut router = Routes::default();
-        for add_topic in [
-            inventory, drains, rollouts, changes, monitoring, incidents, accounts, namespaces, sites,
-        ] {
+        for add_topic in [inventory, changes, monitoring, incidents, accounts, namespaces] {
             router = add_topic(router, self);
         }
         router
@@ -48,7 +46,6 @@ fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
         .add(on, route(Viewer, Operations::get_instance))
         .add(on, route(Operator, Operations::add_instance).creates())
         .add(on, route(Operator, Operations::change_instance))
-        .add(on, route(Operator, Operations::remove_instance))
         .add(
             on,
             route(Viewer, Operations::list_consumers).rows(|list| list.consumers),
@@ -69,28 +66,6 @@ fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
             route(Viewer, Operations::get_address).rows(|list| list.registrations),
         )
         .add(on, route(Viewer, Operations::list_events).rows(|list| list.entries))
-}
-
-fn drains(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(
-            on,
-            route(RoleOrDrainer(Viewer), Operations::list_drains).rows(|list| list.drains),
-        )
-        .add(on, route(RoleOrDrainer(Operator), Operations::start_drain).creates())
-        .add(on, route(Viewer, Operations::preview_drain))
-        .add(on, route(RoleOrDrainer(Viewer), Operations::get_drain))
-        .add(on, route(RoleOrDrainer(Operator), Operations::end_drain))
-        .add(on, route(Viewer, Operations::list_suspects).rows(|list| list.suspects))
-        .add(on, route(Operator, Operations::release_suspects))
-}
-
-fn rollouts(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(on, route(Viewer, Operations::list_gates))
-        .add(on, route(Operator, Operations::set_gate))
-        .add(on, route(Operator, Operations::delete_gate))
-        .add(on, route(RoleOrDrainer(Viewer), Operations::get_readiness))
 }
 
 fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
@@ -227,13 +202,4 @@ fn namespaces(router: Routes, on: &Arc<Operations>) -> Routes {
         )
         .add(on, route(RoleEverywhere(Operator), Operations::change_namespace))
         .add(on, route(RoleEverywhere(Operator), Operations::delete_namespace))
-}
-fn sites(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(on, route(RoleButNoGuest(Reader), Operations::report_drains))
-        .add(
-            on,
-            route(RoleEverywhere(Operator), Operations::start_site_drain).creates(),
-        )
-        .add(on, route(Viewer, Operations::preview_site_drain))
 }

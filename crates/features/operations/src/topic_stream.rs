@@ -138,6 +138,7 @@ impl WatchedTopic {
             }
             Topic::Drain(address) => TopicResponse::Drain(
                 operations
+                    .deployments
                     .get_drain(
                         caller,
                         GetDrain {

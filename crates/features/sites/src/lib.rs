@@ -94,6 +94,11 @@ impl Sites {
         });
     }
 
+    /// Whether this site follows any other.
+    pub fn has_links(&self) -> bool {
+        !LinkRecord::names(&self.link_state()).is_empty()
+    }
+
     /// The state, to read the records of links and followers.
     fn link_state(&self) -> State {
         self.kernel.unfiltered_state(Exception::SiteLinks)

@@ -14,7 +14,9 @@ use orana_core::Timestamp;
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{
+    ApplyTimes, ClientPort, Deployments, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic,
+};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -43,6 +45,7 @@ pub(super) struct Adapters {
     pub(super) sites: Arc<Sites>,
     pub(super) traffic: Arc<Traffic>,
     pub(super) configs: Arc<Configs>,
+    pub(super) deployments: Arc<Deployments>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -132,11 +135,17 @@ impl Adapters {
         };
         let traffic = Traffic::new(kernel.clone(), sites.clone(), settings);
         let configs = Configs::new(kernel.clone(), traffic.clone());
+        let apply_times = ApplyTimes {
+            dubbo: config.drain_apply_dubbo,
+            other: config.drain_apply_other,
+        };
+        let deployments = Deployments::new(kernel.clone(), sites.clone(), traffic.clone(), apply_times);
         let operations = Operations::new(
             kernel.clone(),
             sites.clone(),
             traffic.clone(),
             configs.clone(),
+            deployments.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
@@ -145,6 +154,7 @@ impl Adapters {
         sites.spawn_tasks(&system, tasks);
         traffic.spawn_tasks(&system, tasks);
         configs.spawn_tasks(&system, tasks);
+        deployments.spawn_tasks(&system, tasks);
         operations.spawn_tasks(&system, tasks);
         let instances = InstanceApi::new(
             catalog.clone(),
@@ -166,6 +176,7 @@ impl Adapters {
             sites,
             traffic,
             configs,
+            deployments,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -205,6 +216,7 @@ impl Adapters {
             .mount(self.sites.routes(), Some(&check))
             .mount(self.traffic.routes(), Some(&check))
             .mount(self.configs.routes(), Some(&check))
+            .mount(self.deployments.routes(), Some(&check))
             .mount(self.operations.routes(), Some(&check))
             .finish();
 
@@ -349,8 +361,6 @@ fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> Operatio
     OperationsConfig {
         directory: config.data.clone(),
         ports: client_ports(config, http_ports),
-        dubbo_apply_time: config.drain_apply_dubbo,
-        plain_apply_time: config.drain_apply_other,
         monitor: config.monitor,
     }
 }

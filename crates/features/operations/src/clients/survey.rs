@@ -14,7 +14,7 @@ use orana_core::Timestamp;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_kernel::reuse::reuse_time;
-use orana_kernel::wait_for_turn;
+use orana_kernel::{SystemCaller, wait_for_turn};
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
 use orana_transport::ApiResult;
@@ -26,6 +26,7 @@ use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
 use crate::Operations;
 
+const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 /// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
 pub(super) const STALE_AFTER: Duration = Duration::from_mins(1);
 /// If a service's instances left more than this after those of a near match started, they did not move there.
@@ -244,6 +245,15 @@ pub(super) fn may_have_moved(view: &View, similar: &RequestedName, left_at: Time
 }
 
 impl Operations {
+    /// Notes when each revision was reached, to tell how long a client has been behind.
+    pub(crate) async fn run_revision_clock(self: Arc<Self>, system: SystemCaller) {
+        loop {
+            tokio::time::sleep(CLOCK_INTERVAL).await;
+            self.revision_clock
+                .record(system.records().revision().0, Instant::now());
+        }
+    }
+
     /// Asks all members for their clients, unless a recent survey can be shared.
     pub(crate) async fn survey(self: &Arc<Self>, caller: &Caller) -> ApiResult<Arc<ClientSurvey>> {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {

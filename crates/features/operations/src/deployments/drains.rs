@@ -9,6 +9,7 @@
 //! With several sites, `forecast.rs` decides whether another one takes over, and the subscribers include those of the
 //! sites that follow this one (`followers/`). `reporter.rs` is the other side of that.
 
+mod expiry;
 mod followers;
 mod forecast;
 mod plan;
@@ -29,18 +30,19 @@ use orana_access::{AccessDenied, Caller, Role};
 use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, ListDrains, StartDrain};
 use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan, message};
-use orana_catalog::View;
+use orana_catalog::{Exception, FeatureRecord, Records, UnrestrictedView, View};
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_kernel::search_words::SearchWords;
 use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
-use orana_state::{Address, Area, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_state::{Address, Area, Record, RecordWrite, RejectionReason, ServiceDirectory, Zxid};
 use orana_traffic::{DRY_RUN_TIME, dry_run};
 use orana_transport::{ApiError, ApiResult};
+use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::deployments::Deployments;
 use forecast::DrainForecast;
 use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
@@ -50,22 +52,37 @@ pub(crate) use forecast::proven_providers;
 
 pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
-pub(crate) use record::DrainRecord;
+pub(crate) use record::{DrainRecord, count_drains_in, visible_drains};
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The command that has started the latest drain.
-fn drain_sequence(state: &State) -> Zxid {
-    state
-        .record(Area::DrainSequence, &[])
+/// An empty record that every new drain rewrites, so that two drains are never decided on the same state.
+#[derive(Serialize, Deserialize)]
+struct DrainSequence {}
+
+impl Record for DrainSequence {
+    const AREA: Area = Area::DrainSequence;
+    const VERSION: u8 = 1;
+}
+
+impl FeatureRecord for DrainSequence {
+    fn is_visible(_: &Records, _: &Caller, _: &[&str], _: &[u8]) -> bool {
+        true
+    }
+}
+
+/// The revision of the latest drain.
+fn drain_sequence(records: &Records) -> Zxid {
+    records
+        .entry::<DrainSequence>(&[])
         .map_or(Zxid(0), |record| record.changed)
 }
 
 /// The change that ends the drain with this id.
-pub(crate) fn end_of_drain(view: &View, id: &str, removal: RecordWrite) -> AuditedChange {
+pub(crate) fn end_of_drain(view: &UnrestrictedView, id: &str, removal: RecordWrite) -> AuditedChange {
     let records = vec![removal];
-    match DrainRecord::read(view.state(), id) {
+    match DrainRecord::read(view.records(), id) {
         Ok(Some(drain)) => DrainTarget::of_record(&drain).change(view, records),
         // Without a scope, the state reads all directories.
         _ => record_change(records),
@@ -102,11 +119,16 @@ fn reject(caller: &Caller, address: &str, rejection: DrainRejection) -> ApiError
     }
 }
 
-impl Operations {
+impl Deployments {
+    /// The services of all accounts. A drain is planned on these, and then confined to what its caller may drain.
+    async fn all_services(&self) -> ApiResult<UnrestrictedView> {
+        self.kernel.unrestricted_view(Exception::DrainTarget).await
+    }
+
     /// Lists the drained addresses.
     pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> ApiResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
-        let mut drains = self.member.read(|state| DrainRecord::visible_to(state, caller)).drains;
+        let mut drains = DrainRecord::all(&self.kernel.records(caller)).drains;
         drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
         let selected = self.kernel.pages(&request).describing(&drains, DrainRecord::describe)?;
         Ok(DrainList {
@@ -129,7 +151,7 @@ impl Operations {
             return Ok(target);
         }
         self.kernel.catch_up().await?;
-        let view = self.catalog.unrestricted_view().await?;
+        let view = self.all_services().await?;
         let mut namespaces = BTreeSet::new();
         for (service, instance) in target.instances(&view) {
             if is_own_instance(caller, service.id.directory(), instance.application()) {
@@ -167,15 +189,15 @@ impl Operations {
         // An attempt is repeated only if a concurrent drain has started or ended, so some drain always makes progress.
         let address = loop {
             // Before the view, whose services then include all drains up to this one.
-            let sequence = self.member.read(drain_sequence);
+            let sequence = drain_sequence(&self.kernel.records(caller));
             // An account may drain its own instances of an interface that it cannot read as a whole.
-            let view = self.catalog.unrestricted_view().await?;
+            let view = self.all_services().await?;
             let target = target.confined_for(&view, caller);
             let address = target.id();
             let record = self
                 .decide_drain(&view, caller, &target, request, &recent_directories)
                 .await?;
-            let next = RecordWrite::new(Area::DrainSequence, &[], Some(Vec::new())).expecting(sequence);
+            let next = DrainSequence {}.put(&[]).expecting(sequence);
             // If the existing drain has just ended, the new one must not inherit its progress.
             let save = record.save().expecting(record.changed);
             let change = target.change(&view, vec![save, next]);
@@ -207,10 +229,8 @@ impl Operations {
         let TimeSpan(wait) = request.wait.unwrap_or_default();
         let deadline = Instant::now() + wait.min(MAX_WAIT);
         loop {
-            let drain = self.member.read(|state| DrainRecord::read(state, &address))?;
-            let drain = drain
-                .filter(|drain| drain.is_visible(caller))
-                .ok_or_else(|| not_drained(&address))?;
+            let drain = DrainRecord::read(&self.kernel.records(caller), &address)?;
+            let drain = drain.ok_or_else(|| not_drained(&address))?;
             let progress = self.observe_drain(&drain).await;
             if progress.state.is_finished() || Instant::now() >= deadline || self.kernel.is_stopping() {
                 return self.describe_progress(caller, &drain, progress).await;
@@ -221,19 +241,19 @@ impl Operations {
 
     /// The ID of a drain. Behind a load balancer, another member may have started it a moment ago.
     async fn find_drain(&self, caller: &Caller, target: &DrainTarget) -> ApiResult<String> {
-        if let Ok(id) = self.member.read(|state| target.find(state, caller)) {
+        if let Ok(id) = target.find(&self.kernel.records(caller)) {
             return Ok(id);
         }
         self.kernel.catch_up().await?;
-        self.member.read(|state| target.find(state, caller))
+        target.find(&self.kernel.records(caller))
     }
 
     /// Lists a drained address again.
     pub async fn end_drain(self: &Arc<Self>, caller: &Caller, request: EndDrain) -> ApiResult<EndedDrain> {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
-        let view = self.catalog.unrestricted_view().await?;
-        let address = target.find(view.state(), caller)?;
-        let may_end = match DrainRecord::read(view.state(), &address) {
+        let view = self.all_services().await?;
+        let address = target.find(&self.kernel.records(caller))?;
+        let may_end = match DrainRecord::read(view.records(), &address) {
             Ok(Some(drain)) if drain.is_visible(caller) && !drain.is_writable(caller) => {
                 return Err(caller.reject_change(&address).into());
             }
@@ -265,7 +285,7 @@ impl Operations {
         namespace: Option<&str>,
     ) -> ApiResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
-        for drain in DrainRecord::visible_to(view.state(), caller).drains {
+        for drain in DrainRecord::all(view.records()).drains {
             let drained = Address::parse(&drain.address);
             let is_related = if drain.is_whole_site() {
                 view.instances_at(address).any(|(_, instance)| !instance.is_remote())
@@ -283,7 +303,7 @@ impl Operations {
 
     async fn decide_drain(
         self: &Arc<Self>,
-        view: &View,
+        view: &UnrestrictedView,
         caller: &Caller,
         target: &DrainTarget,
         request: &StartDrain,
@@ -295,7 +315,7 @@ impl Operations {
         if is_foreign {
             return Err(caller.reject_foreign(&address).into());
         }
-        let existing = DrainRecord::read(view.state(), &target.id())?;
+        let existing = DrainRecord::read(view.records(), &target.id())?;
         let situation = DrainContext {
             author: caller.name(),
             is_limited: !caller.writes_everywhere(),
@@ -304,8 +324,8 @@ impl Operations {
             is_foreign: existing.as_ref().is_some_and(|drain| !drain.is_writable(caller)),
             existing,
             recent_directories,
-            dubbo_apply_time: self.config.dubbo_apply_time,
-            plain_apply_time: self.config.plain_apply_time,
+            dubbo_apply_time: self.apply_times.dubbo,
+            plain_apply_time: self.apply_times.other,
             now: wall_time(),
         };
         let forecast = self.drain_forecast(view, vec![target.clone()]).await?;

@@ -12,7 +12,7 @@ use orana_access::Caller;
 use orana_api::gates::{DeleteGate, Gate, GateList, GateResult, GateSettings, HeldInstance, ListGates, SetGate};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{TimeSpan, Written, message};
-use orana_catalog::{DEFAULT_GROUP, Service, ServiceId, ServiceKind, View};
+use orana_catalog::{DEFAULT_GROUP, FeatureRecord, Records, Service, ServiceId, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId, ServiceKey, percent};
@@ -23,8 +23,9 @@ use orana_state::gate::{GatePolicy, GateProbe, HoldReason, WHOLE_NAMESPACE};
 use orana_state::{Area, Record, ServiceDirectory, path};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::ServiceName;
+use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::deployments::Deployments;
 
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_WAIT: Duration = Duration::from_mins(5);
@@ -39,6 +40,25 @@ struct GateSubject {
     namespace: NamespaceId,
     /// `None` for the whole namespace. The gate of a Dubbo interface covers all its versions and groups.
     directory: Option<ServiceDirectory>,
+}
+
+/// A [`GatePolicy`] as operators read it. The state machine reads the same record.
+#[derive(Serialize, Deserialize)]
+#[serde(transparent)]
+struct StoredGate(GatePolicy);
+
+impl Record for StoredGate {
+    const AREA: Area = GatePolicy::AREA;
+    const VERSION: u8 = GatePolicy::VERSION;
+}
+
+impl FeatureRecord for StoredGate {
+    fn is_visible(_: &Records, caller: &Caller, key: &[&str], _: &[u8]) -> bool {
+        let &[namespace, directory] = key else {
+            return false;
+        };
+        GateSubject::of_key(namespace, directory).is_visible(caller)
+    }
 }
 
 impl GateSubject {
@@ -70,10 +90,9 @@ impl GateSubject {
 
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
-    fn resolve(view: &View, caller: &Caller, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
+    fn resolve(view: &View, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
-        let has_gate =
-            subject.is_visible(caller) && view.state().record(Area::ReadinessGates, &subject.key()).is_some();
+        let has_gate = view.records().entry::<StoredGate>(&subject.key()).is_some();
         let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(view)) else {
             return Ok(subject);
         };
@@ -219,28 +238,25 @@ fn held_instances(view: &View, caller: &Caller) -> BTreeMap<[String; 2], Vec<Hel
     by_gate
 }
 
-impl Operations {
+impl Deployments {
     /// Lists the readiness gates, and the instances that they hold.
     pub async fn list_gates(self: &Arc<Self>, caller: &Caller, request: ListGates) -> ApiResult<GateList> {
         let view = self.kernel.view(caller).await?;
-        let state = view.state();
         let mut held = held_instances(&view, caller);
         let mut gates = Vec::new();
-        for namespace in state.record_names(Area::ReadinessGates, &[]) {
-            for record in state.records(Area::ReadinessGates, &[namespace]) {
-                let subject = GateSubject::of_key(namespace, record.name);
-                let is_wanted = request
-                    .namespace
-                    .as_ref()
-                    .is_none_or(|wanted| *wanted == *subject.namespace);
-                if is_wanted && subject.is_visible(caller) {
-                    gates.push(Gate {
-                        namespace: subject.namespace.to_string(),
-                        service: subject.service_name(),
-                        settings: to_settings(GatePolicy::from_bytes(&subject.key(), record.data)?),
-                        held: held.remove(&subject.key().map(str::to_owned)).unwrap_or_default(),
-                    });
-                }
+        for (namespace, record) in view.records().entries_by_namespace::<StoredGate>() {
+            let subject = GateSubject::of_key(namespace, record.name);
+            let is_wanted = request
+                .namespace
+                .as_ref()
+                .is_none_or(|wanted| *wanted == *subject.namespace);
+            if is_wanted {
+                gates.push(Gate {
+                    namespace: subject.namespace.to_string(),
+                    service: subject.service_name(),
+                    settings: to_settings(GatePolicy::from_bytes(&subject.key(), record.data)?),
+                    held: held.remove(&subject.key().map(str::to_owned)).unwrap_or_default(),
+                });
             }
         }
         gates.sort_by(|one, other| (&one.namespace, &one.service).cmp(&(&other.namespace, &other.service)));
@@ -253,7 +269,7 @@ impl Operations {
     /// Sets the readiness gate of a service or a namespace.
     pub async fn set_gate(self: &Arc<Self>, caller: &Caller, request: SetGate) -> ApiResult<GateResult> {
         let view = self.kernel.view(caller).await?;
-        let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
+        let subject = GateSubject::resolve(&view, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
         let write = to_policy(request.settings)?.put(&subject.key());
         let written = self
@@ -270,12 +286,9 @@ impl Operations {
     /// Deletes a readiness gate. The leader then releases the instances that it holds.
     pub async fn delete_gate(self: &Arc<Self>, caller: &Caller, request: DeleteGate) -> ApiResult<Written> {
         let view = self.kernel.view(caller).await?;
-        let subject = GateSubject::resolve(&view, caller, &request.namespace, request.service.as_deref())?;
+        let subject = GateSubject::resolve(&view, &request.namespace, request.service.as_deref())?;
         self.check_right_to_gate(caller, &subject)?;
-        if self
-            .member
-            .read(|state| state.record(Area::ReadinessGates, &subject.key()).is_none())
-        {
+        if view.records().entry::<StoredGate>(&subject.key()).is_none() {
             return Err(ApiError::not_found(message!(
                 GateNotSet,
                 "`{subject}` has no readiness gate of its own",

@@ -5,11 +5,11 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::instance_details::{AddInstance, GetInstance, InstanceDetails, RemoveInstance};
+use orana_api::instance_details::{AddInstance, GetInstance, RemoveInstance};
 use orana_api::services::ChangeInstance;
 use orana_api::{Written, message};
 use orana_catalog::{
-    Author, DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
+    DEFAULT_CLUSTER, DEFAULT_GROUP, DEFAULT_WEIGHT, NACOS_WEIGHT_UNIT, NewRegistration, Service, ServiceId,
     ServiceKind, View,
 };
 use orana_core::audit::AuditEvent;
@@ -18,8 +18,8 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
-use crate::Operations;
-use crate::inventory::{reject_remote, setting_change};
+use super::overrides::{reject_remote, setting_change};
+use crate::deployments::Deployments;
 
 /// The limits of Nacos.
 const MAX_SERVICE_BYTES: usize = 512;
@@ -94,9 +94,10 @@ fn registration(service: &ServiceId, record: InstanceRecord) -> NewRegistration 
     }
 }
 
-impl Operations {
+impl Deployments {
     /// Adds a persistent instance.
-    pub async fn add_instance(self: &Arc<Self>, caller: &Caller, request: AddInstance) -> ApiResult<InstanceDetails> {
+    /// Returns the request that reads the new instance.
+    pub async fn register_instance(self: &Arc<Self>, caller: &Caller, request: AddInstance) -> ApiResult<GetInstance> {
         let address = parse_address("address", &request.address)?;
         if address.port == 0 {
             let cause = message!(AddressWithoutPort, "expected `HOST:PORT`");
@@ -131,12 +132,11 @@ impl Operations {
                 .change_setting(caller, &service, &service.instance_key(&address), &values)
                 .await?;
         }
-        let added = GetInstance {
+        Ok(GetInstance {
             id: service.to_string(),
             address: address.to_string(),
             ..GetInstance::default()
-        };
-        self.get_instance(caller, added).await
+        })
     }
 
     /// Removes the persistent registrations of an instance.
@@ -157,7 +157,7 @@ impl Operations {
             )));
         }
         for key in keys {
-            self.catalog.deregister(Author::Client(caller), key, false).await?;
+            self.kernel.deregister(caller, key).await?;
         }
         let event = AuditEvent::InstanceRemoved(owner.audited_instance(&address));
         let note = AuditNote::new(event, request.reason.as_deref());

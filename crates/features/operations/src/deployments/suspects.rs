@@ -8,15 +8,15 @@ use orana_api::suspects::{ListSuspects, ReleaseSuspects, ReleasedSuspects, Suspe
 use orana_catalog::{Health, Service, health};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
-use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_kernel::search_words::SearchWords;
+use orana_kernel::{Blocking, Leases};
 use orana_member::MemberError;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, LeaseId, ServiceDirectory, State};
+use orana_state::{CommandAction, LeaseId, ServiceDirectory};
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::deployments::Deployments;
 
 struct SuspectRegistration {
     lease: LeaseId,
@@ -24,13 +24,13 @@ struct SuspectRegistration {
     row: Suspect,
 }
 
-fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistration> {
+fn find_suspects(leases: &Leases, services: &[Arc<Service>]) -> Vec<SuspectRegistration> {
     let mut suspects = Vec::new();
     for service in services {
         for instance in service.instances.iter() {
             for registration in &instance.registrations {
                 let Some(lease) = registration.lease else { continue };
-                let Some(suspicion) = state.suspicion(lease) else {
+                let Some(suspicion) = leases.suspicion(lease) else {
                     continue;
                 };
                 let row = Suspect {
@@ -55,18 +55,17 @@ fn find_suspects(state: &State, services: &[Arc<Service>]) -> Vec<SuspectRegistr
     suspects
 }
 
-impl Operations {
+impl Deployments {
     /// Lists the instances whose clients may have ended.
     pub async fn list_suspects(self: &Arc<Self>, caller: &Caller, request: ListSuspects) -> ApiResult<SuspectList> {
         let view = self.kernel.view(caller).await?;
         let mut services = services_in(&view, request.namespace.as_deref());
         services.retain(|service| may_read_details(service, caller));
-        self.blocking(move |operations| {
+        self.blocking(move |deployments| {
             let words = SearchWords::new(request.q.as_deref());
-            let state = operations.member.read_instances(State::clone);
-            let mut suspects = find_suspects(&state, &services);
+            let mut suspects = find_suspects(&deployments.kernel.leases(), &services);
             suspects.retain(|suspect| words.occur_in(&suspect.row.service) || words.occur_in(&suspect.row.address));
-            let selected = operations
+            let selected = deployments
                 .kernel
                 .pages(&request)
                 .describing(&suspects, |suspect| suspect.row.clone())?;
@@ -107,7 +106,7 @@ impl Operations {
             namespace: request.namespace.clone(),
         };
         let suspects = self
-            .blocking(move |_| Ok(find_suspects(view.state(), &services)))
+            .blocking(move |deployments| Ok(find_suspects(&deployments.kernel.leases(), &services)))
             .await?;
         let mut by_lease: BTreeMap<LeaseId, BTreeSet<ServiceDirectory>> = BTreeMap::new();
         let mut released = 0;
@@ -121,8 +120,8 @@ impl Operations {
         }
         let hiding = by_lease.into_iter().map(|(lease, directories)| {
             let directories = Vec::from_iter(directories);
-            self.member
-                .propose(caller.command(CommandAction::Hide { lease, directories }))
+            self.kernel
+                .commit_unaudited(caller, CommandAction::Hide { lease, directories })
         });
         // The state rejects a command if its client has returned since. That instance shall stay.
         futures_util::future::try_join_all(hiding).await?;

@@ -28,6 +28,7 @@ impl Operations {
             .shared_health(&self.traffic.rule_index(&view).await?, services)
             .await?;
         let drains = self
+            .deployments
             .drains_at(caller, &view, &address, request.namespace.as_deref())
             .await?;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::instance_details::{GetInstance, InstanceDetails, MetadataEntry, StateCause};
+use orana_api::instance_details::{AddInstance, GetInstance, InstanceDetails, MetadataEntry, StateCause};
 use orana_api::{MASK, Side, services as api};
 use orana_catalog::{DisabledCause, Health, Instance, ListAudience, Service, ServiceKind, StartPhase, UnhealthyCause};
 use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
@@ -142,6 +142,12 @@ fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i
 }
 
 impl Operations {
+    /// Adds a persistent instance.
+    pub async fn add_instance(self: &Arc<Self>, caller: &Caller, request: AddInstance) -> ApiResult<InstanceDetails> {
+        let added = self.deployments.register_instance(caller, request).await?;
+        self.get_instance(caller, added).await
+    }
+
     /// Shows one instance of a service.
     pub async fn get_instance(self: &Arc<Self>, caller: &Caller, request: GetInstance) -> ApiResult<InstanceDetails> {
         let address = parse_address("address", &request.address)?;
@@ -151,6 +157,7 @@ impl Operations {
         let provider = provider_at(&service, &address)?;
         let service_health = self.service_health(&view, service.clone()).await?;
         let drains = self
+            .deployments
             .drains_at(caller, &view, &address, Some(&*service.id.namespace))
             .await?;
 
@@ -160,9 +167,10 @@ impl Operations {
         let primary = provider.primary();
         let registered = primary.record(&address);
         let status = OwnStatus::of(provider, &registered);
-        let lease_ms = self
-            .member
-            .read_instances(|state| Some(u64::from(state.lease(primary.lease?)?.period_ms)));
+        let lease_ms = primary
+            .lease
+            .and_then(|lease| self.kernel.leases().period(lease))
+            .map(|period| period.as_millis() as u64);
         let remaining = primary.lease.and_then(|id| self.kernel.lease_remaining(id));
         let renewed_ms_ago = lease_ms
             .zip(remaining)

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::processes::{Consumer, ServiceInstance};
 use orana_api::services::{
-    self as api, ChangeInstance, CompareInstances, Comparison, ConsumerList, ListConsumers, ListInstances,
-    ParameterDifference, ServiceInstanceList,
+    ChangeInstance, CompareInstances, Comparison, ConsumerList, ListConsumers, ListInstances, ParameterDifference,
+    ServiceInstanceList,
 };
 use orana_api::{Side, TextList, message};
-use orana_catalog::{Instance, Service, SettingChange};
+use orana_catalog::{Instance, Service};
 use orana_core::Timestamp;
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
@@ -19,22 +19,18 @@ use orana_kernel::masking::sees_service_secrets;
 use orana_kernel::search_words::SearchWords;
 use orana_member::wall_time;
 use orana_state::Address;
-use orana_state::setting::{CheckMethod, HealthCheck};
 use orana_traffic::{CallRates, GroupBy};
-use orana_transport::{ApiError, ApiResult, shorten};
+use orana_transport::{ApiError, ApiResult};
 
 use super::parse_address;
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
 use crate::Operations;
+use crate::deployments::OverriddenInstance;
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.
 const UNCOMPARED_PARAMETERS: [&str; 2] = ["pid", "timestamp"];
-/// In the unit of the catalog, where 100 is the default.
-const MAX_WEIGHT: f64 = 1_000_000.0;
-const MAX_CHECK_PATH_BYTES: usize = 1_000;
-
 fn describe(
     service: &Service,
     provider: &Instance,
@@ -49,19 +45,6 @@ fn describe(
         parameters: parameters(service, provider, sees_service_secrets(caller, service)),
         calls: rates.of(&provider.address.to_string()),
     }
-}
-
-/// Only its own site can change or remove an instance.
-pub(crate) fn reject_remote(provider: &Instance) -> ApiResult<()> {
-    let Some(site) = provider.site() else {
-        return Ok(());
-    };
-    Err(ApiError::conflict(message!(
-        RemoteInstance,
-        "`{address}` is registered at the site `{site}`; change it there, or drain its address here",
-        address = provider.address,
-        site = site
-    )))
 }
 
 fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Comparison {
@@ -82,56 +65,6 @@ fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Compar
         equal: keys.len() - differences.len(),
         differences,
     }
-}
-
-/// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
-pub(crate) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> ApiResult<SettingChange> {
-    let weight = request.weight.map(|weight| weight * weight_unit);
-    if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
-        let cause = message!(
-            InvalidWeight,
-            "expected a number from 0 to {limit}",
-            limit = MAX_WEIGHT / weight_unit
-        );
-        return Err(ApiError::invalid("weight", cause));
-    }
-    let method = match &request.check {
-        None => None,
-        Some(api::HealthCheck::None) => Some(CheckMethod::Manual),
-        Some(api::HealthCheck::Tcp) => Some(CheckMethod::Tcp),
-        Some(api::HealthCheck::Http { path }) => {
-            if !path.starts_with('/')
-                || path.len() > MAX_CHECK_PATH_BYTES
-                || !path.bytes().all(|byte| byte.is_ascii_graphic())
-            {
-                let cause = message!(InvalidCheckPath, "expected a path such as `/health`");
-                return Err(ApiError::invalid("check", cause));
-            }
-            Some(CheckMethod::Http {
-                path: path.clone(),
-                headers: Vec::new(),
-            })
-        }
-    };
-    let mut change = SettingChange {
-        enabled: request.enabled,
-        opens_gate: request.enabled == Some(true),
-        weight,
-        check: method.map(|method| Some(HealthCheck { method, port: None })),
-        reason: shorten(&request.reason.as_deref().unwrap_or_default()),
-        ..SettingChange::default()
-    };
-    for (key, value) in request.metadata.clone().unwrap_or_default() {
-        if key.is_empty() {
-            let cause = message!(EmptyMetadataKey, "a metadata key cannot be empty");
-            return Err(ApiError::invalid("metadata", cause));
-        }
-        match value {
-            Some(value) => _ = change.added_metadata.insert(key, value),
-            None => _ = change.removed_metadata.insert(key),
-        }
-    }
-    Ok(change)
 }
 
 impl Operations {
@@ -231,30 +164,7 @@ impl Operations {
     ) -> ApiResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let service = find_service(&self.kernel.view(caller).await?, caller, wanted)?;
-        let provider = provider_at(&service, &address)?;
-        reject_remote(provider)?;
-        let owner = owner_of(&service, provider);
-        let mut change = setting_change(&request, provider.weight_unit())?;
-        let sets_parameters = change.weight.is_some() || change.metadata.is_some() || !change.added_metadata.is_empty();
-        if sets_parameters && service.id.key().is_some() {
-            return Err(ApiError::conflict(message!(
-                DubboParameters,
-                "Dubbo consumers take weight and parameters from the URL of a provider and from rules; use \
-                 `orana rule set weight`, or write a rule",
-            )));
-        }
-        // A Nacos script can set weight 0 for a Dubbo provider, and no rule lifts that.
-        let has_zero_weight = provider
-            .setting
-            .as_ref()
-            .is_some_and(|setting| setting.weight == Some(0.0));
-        if service.id.key().is_some() && request.enabled == Some(true) && has_zero_weight {
-            change.weight = Some(provider.primary().record(&address).weight);
-        }
-        self.kernel
-            .change_setting(caller, &owner, &provider.key(), &change)
-            .await?;
+        let OverriddenInstance { service, provider } = self.deployments.override_instance(caller, &request).await?;
 
         let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
         let view = self.kernel.view(caller).await?;
@@ -266,11 +176,7 @@ impl Operations {
             }
         }
         // The instance has deregistered in the meantime. The change applies when it returns, so this is not an error.
-        let stored = view.state().setting(owner.directory(), &provider.key());
-        let changed = Instance {
-            setting: stored.and_then(|stored| stored.setting).map(Arc::new),
-            ..provider.clone()
-        };
+        let changed = view.with_current_setting(&owner_of(&service, &provider), &provider);
         Ok(describe(&service, &changed, None, caller, &rates, wall_time()))
     }
 
@@ -307,25 +213,5 @@ mod tests {
             values: vec![Some("a".into()), None],
         };
         assert_eq!((comparison.equal, comparison.differences), (1, vec![expected]));
-    }
-
-    #[test]
-    fn a_weight_is_in_the_unit_of_the_client() {
-        for (weight, unit, expected) in [
-            (2.5, 100.0, Some(250.0)),
-            (50.0, 1.0, Some(50.0)),
-            (-1.0, 1.0, None),
-            (10_001.0, 100.0, None),
-        ] {
-            let request = ChangeInstance {
-                weight: Some(weight),
-                ..ChangeInstance::default()
-            };
-            assert_eq!(
-                setting_change(&request, unit).ok().and_then(|change| change.weight),
-                expected,
-                "{weight}"
-            );
-        }
     }
 }

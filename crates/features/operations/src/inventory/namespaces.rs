@@ -18,21 +18,12 @@ use orana_catalog::{Namespace, NamespaceLabel, Service, View};
 use orana_core::NamespaceId;
 use orana_kernel::Blocking;
 use orana_kernel::namespaces::{check_label, meant_by, unknown_namespace, visible_namespaces};
-use orana_state::{Area, State, drain};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
 use crate::Operations;
-
-/// The number of drains that hold only in this namespace.
-fn count_drains(state: &State, id: &str) -> usize {
-    let mut count = 0;
-    for record in state.records(Area::Drains, &[]) {
-        count += usize::from(drain::DrainName::parse(record.name).namespace == Some(id));
-    }
-    count
-}
+use crate::deployments::count_drains_in;
 
 /// The visible namespaces with the counts of their instances and configs.
 fn count_contents(view: &View, caller: &Caller) -> ApiResult<Vec<api::Namespace>> {
@@ -155,7 +146,7 @@ impl Operations {
             )));
         }
         // They would hide instances in a later namespace with this id.
-        let drains = self.member.read(|state| count_drains(state, &namespace.id));
+        let drains = count_drains_in(&self.kernel.records(caller), &namespace.id);
         if drains > 0 {
             return Err(ApiError::conflict(message!(
                 NamespaceHasDrains,

@@ -27,7 +27,7 @@ use super::problems::{
 };
 use super::service_health::ServiceHealth;
 use crate::clients::ClientSurvey;
-use crate::deployments::DrainRecord;
+use crate::deployments::visible_drains;
 use crate::{Operations, events};
 
 /// The events after which an instance is not serving.
@@ -217,8 +217,7 @@ impl Operations {
         self.blocking(move |_| {
             let state = view.state();
             let namespace = namespace.as_deref();
-            let stored = DrainRecord::visible_to(state, &caller);
-            let drains = stored.drains.iter().filter(|drain| drain.concerns(namespace));
+            let (drains, corrupt_drains) = visible_drains(view.records(), namespace);
             let mut rules = find_rules(&book, &view, namespace, |_| true);
             rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
             let omitted_rules = truncate_each(
@@ -255,7 +254,7 @@ impl Operations {
                 crashes: losses.iter().map(events::describe).collect(),
                 rejections: rejections.search(view.records(), is_of_application),
                 rules: rules.iter().map(|rule| rule.summarize(&view)).collect(),
-                drains: drains.map(DrainRecord::describe).collect(),
+                drains,
                 corrupt: Vec::new(),
                 accounts: ProblemAccounts::default(),
             };
@@ -263,7 +262,7 @@ impl Operations {
             let clients = survey.as_ref().map_or(&[][..], |survey| &survey.table.clients);
             sources.accounts = ProblemAccounts::new(&sources, departed, clients, state);
             if caller.sees_everything() {
-                sources.corrupt = [book.corrupt(), &stored.corrupt].concat();
+                sources.corrupt = [book.corrupt(), &corrupt_drains].concat();
             }
             let (mut found, omitted) = find_problems(&sources);
             hide_protected_causes(&mut found, &services, &caller);

@@ -11,13 +11,14 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::site_drains::{DrainedDirectory, FollowerDrain, OpenDrain, OpenDrains, ReportDrains};
+use orana_catalog::Exception;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_sites::AwaitedDrain;
 use orana_state::{AccountId, ServiceDirectory, Zxid};
 use orana_transport::ApiResult;
 
 use super::{DrainRecord, drain_sequence};
-use crate::Operations;
+use crate::deployments::Deployments;
 
 /// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -42,7 +43,7 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
     }
 }
 
-impl Operations {
+impl Deployments {
     /// Takes the reports of a site that follows this one, and tells it the drains that it has not confirmed.
     pub async fn report_drains(self: &Arc<Self>, caller: &Caller, request: ReportDrains) -> ApiResult<OpenDrains> {
         let Some(follower) = self.sites.admit_follower(caller, &request).await? else {
@@ -53,9 +54,9 @@ impl Operations {
         let mut reports = request.reports;
         let deadline = Instant::now() + QUERY_TIMEOUT;
         loop {
-            let (sequence, mut drains) = self
-                .member
-                .read(|state| (drain_sequence(state), DrainRecord::unrestricted(state).drains));
+            let records = self.kernel.unrestricted_records(Exception::FollowerDrains);
+            let (sequence, mut drains) = (drain_sequence(&records), DrainRecord::all(&records).drains);
+            drop(records);
             drains.retain(DrainRecord::concerns_followers);
             let running: BTreeSet<i64> = drains.iter().map(|drain| drain.revision.0).collect();
             let confirmed = self
@@ -75,16 +76,16 @@ impl Operations {
                     open.new.push(describe_open_drain(drain, caller));
                 }
             }
-            if !drains.is_empty() || !self.wait_for_drain(sequence, deadline).await {
+            if !drains.is_empty() || !self.wait_for_drain(caller, sequence, deadline).await {
                 return Ok(open);
             }
         }
     }
 
     /// Returns whether a drain has started after `sequence`.
-    async fn wait_for_drain(&self, sequence: Zxid, deadline: Instant) -> bool {
+    async fn wait_for_drain(&self, caller: &Caller, sequence: Zxid, deadline: Instant) -> bool {
         while Instant::now() < deadline && !self.kernel.is_stopping() {
-            if self.member.read(drain_sequence) != sequence {
+            if drain_sequence(&self.kernel.records(caller)) != sequence {
                 return true;
             }
             tokio::time::sleep(CHECK_INTERVAL).await;

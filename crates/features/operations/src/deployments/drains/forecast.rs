@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use orana_catalog::{Instance, LinkRecord, ListAudience, Service, ServiceId, ServiceKind, View, application_directory};
+use orana_catalog::{Instance, ListAudience, Service, ServiceId, ServiceKind, View, application_directory};
 use orana_core::Category;
-use orana_state::{Area, Command, CommandAction, RecordWrite, ServiceDirectory, path};
+use orana_state::{Area, RecordWrite, ServiceDirectory, path};
 
 use super::target::DrainTarget;
 
@@ -50,7 +50,7 @@ impl DrainForecast {
                 forecast.services.push(Arc::clone(service));
             }
         }
-        let has_links = !LinkRecord::names_with_lease(view.state()).is_empty();
+        let has_links = view.has_site_copies();
         if has_links {
             let interfaces = forecast.interfaces_of_emptied_applications(view);
             forecast.services.extend(interfaces);
@@ -77,23 +77,11 @@ impl DrainForecast {
     }
 
     fn try_drain(&self, view: &View, answering: &BTreeSet<String>) -> BTreeMap<ServiceId, Arc<Service>> {
-        let mut state = view.state().clone();
-        let mut actions = Vec::new();
-        for site in LinkRecord::names_with_lease(&state) {
-            if !answering.contains(&site) {
-                actions.extend(LinkRecord::lease(&state, &site).map(CommandAction::Revoke));
-            }
-        }
-        for target in &self.targets {
+        let start = |target: &DrainTarget| {
             let record = RecordWrite::new(Area::Drains, &[&target.id()], Some(Vec::new()));
-            let change = target.change(view, vec![record]);
-            actions.push(CommandAction::Audited(change.into()));
-        }
-        for action in actions {
-            // The only command that can be rejected here is revoking a lease that has already ended.
-            state.apply_command(&Command::of_server(action), &mut Vec::new());
-        }
-
+            target.change(view, vec![record])
+        };
+        let changes = self.targets.iter().map(start).collect();
         let mut directories = BTreeSet::new();
         for service in &self.services {
             let own = service.id.directory();
@@ -104,7 +92,7 @@ impl DrainForecast {
                 directories.insert(ServiceDirectory::new(&own.namespace, &consumers));
             }
         }
-        let drained = View::of_directories(state, &directories);
+        let drained = view.forecast(changes, answering, &directories);
         drained
             .services()
             .map(|one| (one.id.clone(), Arc::clone(one)))

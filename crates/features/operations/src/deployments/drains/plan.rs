@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orana_api::drains::StartDrain;
 use orana_api::{Message, message};
-use orana_catalog::{ServiceKind, View};
+use orana_catalog::{ServiceKind, UnrestrictedView};
 use orana_core::Timestamp;
 use orana_core::registry::tree;
 use orana_kernel::paging::MAX_LISTED;
@@ -92,7 +92,7 @@ impl DrainRejection {
 }
 
 pub(super) fn plan_drain(
-    view: &View,
+    view: &UnrestrictedView,
     target: &DrainTarget,
     forecast: &DrainForecast,
     request: &StartDrain,
@@ -179,7 +179,7 @@ pub(super) fn plan_drain(
 }
 
 /// Adds the services that the address has just left, and decides whether an existing drain has to start over.
-fn plan_wait(record: &mut DrainRecord, view: &View, situation: &DrainContext<'_>) {
+fn plan_wait(record: &mut DrainRecord, view: &UnrestrictedView, situation: &DrainContext<'_>) {
     let existing = situation.existing.clone().unwrap_or_default();
     let recent = situation.recent_directories.iter().chain(&existing.former_directories);
     record.former_directories = recent

@@ -12,7 +12,7 @@ use orana_transport::{ApiError, ApiResult};
 
 use super::forecast::DrainForecast;
 use super::target::DrainTarget;
-use crate::Operations;
+use crate::deployments::Deployments;
 
 const MAX_ADDRESSES: usize = 100;
 
@@ -29,7 +29,7 @@ fn describe(service: &Service, forecast: &DrainForecast) -> DrainedService {
     }
 }
 
-impl Operations {
+impl Deployments {
     /// Shows the effect of a drain on the services that the caller may see.
     pub async fn preview_drain(self: &Arc<Self>, caller: &Caller, request: PreviewDrain) -> ApiResult<DrainPreview> {
         let TextList(addresses) = TextList::split(&request.addresses);

@@ -7,8 +7,9 @@ use std::time::Duration;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{LinkRecord, ListAudience, Subscriber, SubscriberReport, View, describe_protocol_kind};
+use orana_catalog::{Exception, ListAudience, Subscriber, SubscriberReport, View, describe_protocol_kind};
 use orana_core::Timestamp;
+use orana_kernel::SystemCaller;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
@@ -20,7 +21,7 @@ use super::DrainRecord;
 use super::forecast::serving_providers;
 use super::process_exit::{AddressObservation, ProcessWatch, RunningProcess};
 use super::target::DrainTarget;
-use crate::Operations;
+use crate::deployments::Deployments;
 
 /// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
 /// moved. The slowest ones are Eureka clients, which need two polls.
@@ -241,12 +242,15 @@ fn sites_taking_over(view: &View, drain: &DrainRecord) -> Vec<String> {
     Vec::from_iter(sites)
 }
 
-impl Operations {
+impl Deployments {
     /// Asks all members for the subscribers of the drained services, and for the reports of other sites.
     pub(super) async fn observe_drain(&self, drain: &DrainRecord) -> DrainProgress {
         let directories = Vec::from_iter(drain.awaited_directories().cloned());
-        let mut report = self.catalog.subscribers(&directories, drain.revision.0).await;
-        let revisions = self.member.read(|state| list_revisions(state, drain));
+        let mut report = self
+            .kernel
+            .unfiltered_subscribers(Exception::DrainProgress, &directories, drain.revision.0)
+            .await;
+        let revisions = list_revisions(&self.kernel.unfiltered_state(Exception::DrainProgress), drain);
         let followers = self.observe_followers(drain).await;
         let mut observations = self.drains.0.lock();
         let times = observations.entry(drain.revision).or_default();
@@ -262,7 +266,7 @@ impl Operations {
     ) -> ApiResult<DrainConsumers> {
         let mut missing = Vec::new();
         if !progress.behind.is_empty() {
-            let view = self.catalog.unrestricted_view().await?;
+            let view = self.kernel.unrestricted_view(Exception::DrainProgress).await?;
             missing.extend(
                 progress
                     .behind
@@ -307,7 +311,7 @@ impl Operations {
             }
         }
         let mut taken_over_by = Vec::new();
-        if !self.member.read(LinkRecord::names).is_empty() {
+        if self.sites.has_links() {
             taken_over_by = sites_taking_over(&self.kernel.view(caller).await?, drain);
         }
         let mut serves_elsewhere = Vec::new();
@@ -354,6 +358,7 @@ impl Operations {
     /// The reason why a drain is over. `now` is the [expiry time](orana_member::MemberHandle::expiry_time).
     pub(crate) async fn drain_end_reason(
         &self,
+        system: &SystemCaller,
         drain: &DrainRecord,
         now: Timestamp,
     ) -> ApiResult<Option<&'static str>> {
@@ -363,7 +368,7 @@ impl Operations {
         if drain.processes.is_empty() {
             return Ok(None);
         }
-        let view = self.catalog.unrestricted_view().await?;
+        let view = system.view().await?;
         let address = Address::parse(&drain.address);
         let registrations = view
             .instances_at(&address)

@@ -12,7 +12,7 @@ use orana_transport::ApiResult;
 
 use super::record::is_own_instance;
 use super::target::DrainTarget;
-use crate::Operations;
+use crate::deployments::Deployments;
 
 /// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
 /// member, poll, and refresh its cache.
@@ -21,7 +21,7 @@ const MAX_REMOVALS: usize = 10_000;
 /// An unresponsive member must not delay a drain. The other members have the same events.
 const SEARCH_TIMEOUT: Duration = Duration::from_millis(500);
 
-impl Operations {
+impl Deployments {
     /// The directories that list one of the caller's instances at the target, or did within [`LOOKBACK`].
     ///
     /// Other directories are left out, or else one team could block another's drain by briefly registering the address
@@ -34,7 +34,7 @@ impl Operations {
         let mut directories = BTreeSet::new();
         let mut provider_accounts = BTreeSet::new();
         // This comes first, so that an instance that leaves during the search is not missed.
-        let view = self.catalog.unrestricted_view().await?;
+        let view = self.kernel.unrestricted_view(Exception::DrainHistory).await?;
         for (service, instance) in target.instances(&view) {
             let directory = service.id.directory();
             if instance.is_remote() || !is_own_instance(caller, directory, instance.application()) {
@@ -42,7 +42,7 @@ impl Operations {
             }
             directories.insert(directory.clone());
             let leases = instance.registrations.iter().filter_map(|one| one.lease);
-            provider_accounts.extend(leases.map(|lease| view.state().lease_account(lease)));
+            provider_accounts.extend(leases.map(|lease| view.records().lease_account(lease)));
         }
         drop(view);
 

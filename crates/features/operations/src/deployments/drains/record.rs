@@ -6,11 +6,11 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_access::resources::application_path;
 use orana_api::drains::Drain;
-use orana_catalog::CorruptRecord;
+use orana_catalog::{CorruptRecord, FeatureRecord, Records};
 use orana_core::{NamespaceId, Timestamp};
 use orana_state::drain::{self, DrainName};
 use orana_state::system::RecordRef;
-use orana_state::{Area, Record, RecordWrite, ServiceDirectory, State, Zxid};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory, Zxid};
 use serde::{Deserialize, Serialize};
 
 /// Stored as JSON.
@@ -88,14 +88,18 @@ impl Record for DrainRecord {
     const VERSION: u8 = 1;
 }
 
+impl FeatureRecord for DrainRecord {
+    /// A record that cannot be read is shown only to accounts without scopes.
+    fn is_visible(_: &Records, caller: &Caller, key: &[&str], data: &[u8]) -> bool {
+        let is_visible = |name: &&str| DrainRecord::named(name, data).is_ok_and(|drain| drain.is_visible(caller));
+        caller.reads_everywhere() || key.first().is_some_and(is_visible)
+    }
+}
+
 impl DrainRecord {
     fn decode(record: RecordRef<'_>) -> Result<DrainRecord, CorruptRecord> {
-        let stored = DrainRecord::from_bytes(&[record.name], record.data)?;
-        let name = DrainName::parse(record.name);
+        let stored = DrainRecord::named(record.name, record.data)?;
         Ok(DrainRecord {
-            address: name.address.to_owned(),
-            namespace: name.namespace.map(NamespaceId::from_stored),
-            owner: name.owner.map(str::to_owned),
             revision: match stored.extended {
                 None => record.created,
                 Some(Extension::ByLastChange) => record.changed,
@@ -104,6 +108,17 @@ impl DrainRecord {
             changed: record.changed,
             at: record.changed_at,
             ..stored
+        })
+    }
+
+    /// The fields that follow from a record's name and data.
+    fn named(record_name: &str, data: &[u8]) -> Result<DrainRecord, CorruptRecord> {
+        let name = DrainName::parse(record_name);
+        Ok(DrainRecord {
+            address: name.address.to_owned(),
+            namespace: name.namespace.map(NamespaceId::from_stored),
+            owner: name.owner.map(str::to_owned),
+            ..DrainRecord::from_bytes(&[record_name], data)?
         })
     }
 
@@ -122,22 +137,14 @@ impl DrainRecord {
         name.to_string()
     }
 
-    pub(super) fn read(state: &State, id: &str) -> Result<Option<DrainRecord>, CorruptRecord> {
-        state.record(Area::Drains, &[id]).map(DrainRecord::decode).transpose()
+    pub(super) fn read(records: &Records, id: &str) -> Result<Option<DrainRecord>, CorruptRecord> {
+        records.entry::<DrainRecord>(&[id]).map(DrainRecord::decode).transpose()
     }
 
-    /// The drains that the caller may see.
-    pub(crate) fn visible_to(state: &State, caller: &Caller) -> StoredDrains {
-        let mut stored = DrainRecord::unrestricted(state);
-        stored.drains.retain(|drain| drain.is_visible(caller));
-        stored.corrupt.retain(|_| caller.reads_everywhere());
-        stored
-    }
-
-    /// The drains of all accounts.
-    pub(crate) fn unrestricted(state: &State) -> StoredDrains {
+    /// All drains that the reader of `records` may see.
+    pub(crate) fn all(records: &Records) -> StoredDrains {
         let mut stored = StoredDrains::default();
-        for record in state.records(Area::Drains, &[]) {
+        for record in records.entries::<DrainRecord>() {
             match DrainRecord::decode(record) {
                 Ok(drain) => stored.drains.push(drain),
                 Err(corrupt) => stored.corrupt.push(corrupt),
@@ -252,6 +259,21 @@ impl DrainRecord {
             services: self.directories.len(),
         }
     }
+}
+
+/// The drains that a caller may see in one namespace or in all, and the records of drains that cannot be read.
+pub fn visible_drains(records: &Records, namespace: Option<&str>) -> (Vec<Drain>, Vec<CorruptRecord>) {
+    let StoredDrains { drains, corrupt } = DrainRecord::all(records);
+    let wanted = drains.iter().filter(|drain| drain.concerns(namespace));
+    (wanted.map(DrainRecord::describe).collect(), corrupt)
+}
+
+/// The number of drains that are limited to one namespace.
+pub fn count_drains_in(records: &Records, namespace: &str) -> usize {
+    let names = records
+        .entries::<DrainRecord>()
+        .map(|record| DrainName::parse(record.name));
+    names.filter(|name| name.namespace == Some(namespace)).count()
 }
 
 #[cfg(test)]

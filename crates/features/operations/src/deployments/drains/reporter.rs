@@ -11,6 +11,7 @@ use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, View};
 use orana_core::Backoff;
+use orana_kernel::SystemCaller;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
@@ -22,7 +23,7 @@ use tokio::time::sleep;
 use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
 use super::progress::{DrainTimes, list_revisions};
-use crate::Operations;
+use crate::deployments::Deployments;
 
 /// The pause between two reports.
 const INTERVAL: Duration = Duration::from_millis(200);
@@ -51,7 +52,8 @@ struct SiteContact {
 }
 
 struct DrainReporter {
-    operations: Arc<Operations>,
+    deployments: Arc<Deployments>,
+    system: SystemCaller,
     /// The other site.
     site: String,
     /// By their revisions.
@@ -97,7 +99,12 @@ fn services_without_provider(view: &View, directories: &[&ServiceDirectory]) -> 
 }
 
 impl FollowedDrain {
-    async fn report(&mut self, operations: &Operations, revision: i64) -> ApiResult<DrainReport> {
+    async fn report(
+        &mut self,
+        deployments: &Deployments,
+        system: &SystemCaller,
+        revision: i64,
+    ) -> ApiResult<DrainReport> {
         let mut report = DrainReport {
             revision,
             is_notified: false,
@@ -113,7 +120,7 @@ impl FollowedDrain {
             report.is_notified = true;
             return Ok(report);
         }
-        let Operations { catalog, member, .. } = operations;
+        let (catalog, member) = (system.catalog(), system.member());
         let mut subscribers = catalog.subscribers(&arrived.directories, arrived.revision.0).await;
         let revisions = member.read(|state| list_revisions(state, arrived));
         self.times.accept_clean_lists(arrived, revisions, &mut subscribers);
@@ -127,7 +134,7 @@ impl FollowedDrain {
         let progress = times.progress(arrived, subscribers, Vec::new(), wall_time());
         report.is_notified = progress.state != DrainState::Notifying;
         report.is_unverified = report.is_notified && !progress.is_verified;
-        report.consumers = operations.describe_consumers(arrived, &progress).await?;
+        report.consumers = deployments.describe_consumers(arrived, &progress).await?;
         Ok(report)
     }
 }
@@ -136,8 +143,8 @@ impl DrainReporter {
     /// Runs until the link is removed, or another member leads.
     async fn run(mut self) {
         let mut failures = 0_u32;
-        while self.operations.member.is_leader() {
-            let link = self.operations.member.read(|state| LinkRecord::read(state, &self.site));
+        while self.system.member().is_leader() {
+            let link = self.system.member().read(|state| LinkRecord::read(state, &self.site));
             match link {
                 Ok(Some(link)) => match Box::pin(self.report(link)).await {
                     Ok(()) => failures = 0,
@@ -161,13 +168,13 @@ impl DrainReporter {
     }
 
     fn has_copies(&self) -> bool {
-        let member = &self.operations.member;
+        let member = self.system.member();
         member.read(|state| LinkRecord::lease(state, &self.site)).is_some()
     }
 
     fn request(&self, link: &LinkRecord) -> ReportDrains {
         ReportDrains {
-            follower: self.operations.kernel.site().unwrap_or_default().to_owned(),
+            follower: self.deployments.kernel.site().unwrap_or_default().to_owned(),
             site: self.site.clone(),
             keep: TimeSpan(link.keep),
             reports: Vec::new(),
@@ -177,7 +184,7 @@ impl DrainReporter {
 
     /// Sends one report, and waits for its answer.
     async fn report(&mut self, link: LinkRecord) -> ApiResult<()> {
-        let Some(mut channel) = self.operations.sites.progress().remove(&self.site) else {
+        let Some(mut channel) = self.deployments.sites.progress().remove(&self.site) else {
             return Ok(());
         };
         let progress = channel.borrow().clone();
@@ -189,7 +196,9 @@ impl DrainReporter {
         }
         let mut request = self.request(&link);
         for (revision, drain) in &mut self.drains {
-            request.reports.push(drain.report(&self.operations, *revision).await?);
+            request
+                .reports
+                .push(drain.report(&self.deployments, &self.system, *revision).await?);
         }
         let client = client.with_timeout(QUERY_TIMEOUT + RESPONSE_TIMEOUT);
         let contact = SiteContact {
@@ -223,12 +232,11 @@ impl DrainReporter {
 
     /// The copies contain the other site's log up to `remote` since the command `local`.
     fn note_arrivals(&mut self, remote: i64, local: Zxid) {
-        let operations = &self.operations;
         for (_, drain) in self.drains.range_mut(..=remote) {
             if drain.arrived.is_some() {
                 continue;
             }
-            let state = operations.member.clone_state();
+            let state = self.system.member().clone_state();
             drain.arrived = Some(DrainRecord {
                 revision: local,
                 skips_eureka: drain.skips_eureka,
@@ -275,9 +283,9 @@ impl DrainReporter {
     }
 }
 
-impl Operations {
+impl Deployments {
     /// Runs a reporter for each link while this member leads. Dropping it ends them, too.
-    pub(crate) async fn report_to_sites(self: &Arc<Self>) {
+    pub(crate) async fn report_to_sites(self: Arc<Self>, system: SystemCaller) {
         let mut tasks = Subtasks::<()>::default();
         let mut running: BTreeMap<String, AbortHandle> = BTreeMap::new();
         loop {
@@ -287,7 +295,8 @@ impl Operations {
             for site in self.sites.progress().into_keys() {
                 running.entry(site).or_insert_with_key(|site| {
                     let reporter = DrainReporter {
-                        operations: self.clone(),
+                        deployments: self.clone(),
+                        system: system.clone(),
                         site: site.clone(),
                         drains: BTreeMap::new(),
                         contact: None,

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::message;
-use orana_catalog::{Instance, Service, View};
+use orana_catalog::{Instance, Records, Service, View};
 use orana_core::NamespaceId;
 use orana_kernel::lookup::parse_address;
 use orana_kernel::record_change;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
-use orana_state::{Address, RecordWrite, ServiceDirectory, State, Zxid};
+use orana_state::{Address, RecordWrite, ServiceDirectory, Zxid};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::DrainRecord;
@@ -85,15 +85,12 @@ impl DrainTarget {
             }
         }
         let address = self.address.to_string();
-        let continued = DrainRecord::unrestricted(view.state())
-            .drains
-            .into_iter()
-            .find(|drain| {
-                drain.address == address
-                    && drain.namespace == self.namespace
-                    && drain.owner.is_some()
-                    && drain.is_writable(caller)
-            });
+        let continued = DrainRecord::all(view.records()).drains.into_iter().find(|drain| {
+            drain.address == address
+                && drain.namespace == self.namespace
+                && drain.owner.is_some()
+                && drain.is_writable(caller)
+        });
         let owner = continued.and_then(|drain| {
             directories.extend(drain.directories);
             drain.owner
@@ -208,15 +205,13 @@ impl DrainTarget {
 
     /// The id of the existing drain that a request means, among those that the caller may see. If none has exactly this
     /// id, that is the only one of the address in the namespace.
-    pub(super) fn find(&self, state: &State, caller: &Caller) -> ApiResult<String> {
+    pub(super) fn find(&self, records: &Records) -> ApiResult<String> {
         let id = self.id();
-        match DrainRecord::read(state, &id) {
-            Ok(Some(drain)) if drain.is_visible(caller) => return Ok(id),
-            Err(_) if caller.reads_everywhere() => return Ok(id),
-            _ => {}
+        if records.entry::<DrainRecord>(&[&id]).is_some() {
+            return Ok(id);
         }
         let address = self.address.to_string();
-        let mut others = DrainRecord::visible_to(state, caller).drains;
+        let mut others = DrainRecord::all(records).drains;
         others.retain(|other| other.address == address);
         let is_meant = |other: &&DrainRecord| match &self.namespace {
             _ if self.confinement.is_some() => false,

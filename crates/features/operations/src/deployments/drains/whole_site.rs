@@ -10,9 +10,9 @@ use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::target::DrainTarget;
-use crate::Operations;
+use crate::deployments::Deployments;
 
-impl Operations {
+impl Deployments {
     /// Takes all instances of this site out of all lists, for maintenance.
     pub async fn start_site_drain(
         self: &Arc<Self>,

@@ -8,20 +8,23 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
-use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, View};
+use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, UnrestrictedView, View};
 use orana_core::Timestamp;
-use orana_kernel::Blocking;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
+use orana_kernel::{Blocking, SystemCaller};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::gate::{GatePolicy, Hold, HoldReason};
 use orana_state::setting::InstanceKey;
-use orana_state::{AccountId, ServiceDirectory};
+use orana_state::{AccountId, CommandAction, ServiceDirectory};
 use tokio::time::MissedTickBehavior;
 
-use crate::Operations;
+use crate::deployments::Deployments;
 
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
+/// Limits the writes that clean up after the readiness gates of one namespace.
+const DEPARTURES_PER_CLEANUP: usize = 500;
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 /// Spring Boot's health group, below its health endpoint.
 const READINESS_GROUP: &str = "/readiness";
@@ -62,12 +65,8 @@ struct Round {
 }
 
 pub(super) fn held_in(view: &View) -> Vec<Held<'_>> {
-    let directories = BTreeSet::from_iter(view.state().holds().into_iter().map(|(directory, ..)| directory));
     let mut held = Vec::new();
-    for service in view
-        .services()
-        .filter(|service| directories.contains(service.id.directory()))
-    {
+    for service in view.services_with_holds() {
         for instance in service.instances.iter() {
             let hold = instance.setting.as_ref().and_then(|setting| setting.hold.as_ref());
             held.extend(hold.map(|hold| Held {
@@ -119,7 +118,7 @@ pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Optio
     health_probe(instance, overrides, READINESS_GROUP)
 }
 
-fn plan_round(view: &View, now: Timestamp) -> Round {
+fn plan_round(view: &UnrestrictedView, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
         service,
@@ -154,9 +153,9 @@ fn plan_round(view: &View, now: Timestamp) -> Round {
     round
 }
 
-impl Operations {
+impl Deployments {
     /// Runs until it is dropped.
-    pub(crate) async fn open_gates(self: &Arc<Self>) {
+    pub(crate) async fn open_gates(self: Arc<Self>, system: SystemCaller) {
         let mut probes = FuturesUnordered::new();
         let mut running: BTreeMap<ProbeOwner, BTreeSet<HttpProbe>> = BTreeMap::new();
         let mut timer = tokio::time::interval(PROBE_INTERVAL);
@@ -165,12 +164,12 @@ impl Operations {
             tokio::select! {
                 _ = timer.tick() => {
                     running.retain(|_, targets| !targets.is_empty());
-                    let round = self.next_gate_round().await;
-                    join_all(round.decided.iter().map(|(stored, verdict)| self.apply_verdict(stored, *verdict))).await;
+                    let round = self.next_gate_round(&system).await;
+                    join_all(round.decided.iter().map(|(stored, verdict)| apply_verdict(&system, stored, *verdict))).await;
                     for ((owner, target), holds) in round.probes {
                         let of_owner = running.entry(owner.clone()).or_default();
                         if of_owner.len() < MAX_PROBES_PER_OWNER && of_owner.insert(target.clone()) {
-                            probes.push(self.probe_held((owner, target), holds));
+                            probes.push(self.probe_held(&system, (owner, target), holds));
                         }
                     }
                 }
@@ -181,49 +180,63 @@ impl Operations {
         }
     }
 
-    async fn next_gate_round(self: &Arc<Self>) -> Round {
+    async fn next_gate_round(self: &Arc<Self>, system: &SystemCaller) -> Round {
         let is_in_charge = self.kernel.members().is_in_charge();
-        if !is_in_charge || !self.member.read(|state| state.has_gates()) {
+        if !is_in_charge || !system.member().read(|state| state.has_gates()) {
             return Round::default();
         }
-        let planned = self.blocking(|operations| {
-            if operations.member.clone_state().holds().is_empty() {
+        let system = system.clone();
+        let planned = self.blocking(move |_| {
+            if system.member().clone_state().holds().is_empty() {
                 return Ok(Round::default());
             }
-            Ok(plan_round(
-                &operations.catalog.unrestricted_view_blocking(),
-                wall_time(),
-            ))
+            Ok(plan_round(&system.catalog().unrestricted_view_blocking(), wall_time()))
         });
         // It fails only when the server stops.
         planned.await.unwrap_or_default()
     }
 
-    async fn probe_held(&self, key: ProbeKey, holds: Vec<StoredHold>) -> ProbeKey {
+    async fn probe_held(&self, system: &SystemCaller, key: ProbeKey, holds: Vec<StoredHold>) -> ProbeKey {
         let (owner, target) = &key;
         let outcome = self.kernel.probe(owner.clone(), target).await;
         let verdicts = holds
             .iter()
-            .map(|stored| self.apply_verdict(stored, judge_probe(stored.hold.reason, outcome)));
+            .map(|stored| apply_verdict(system, stored, judge_probe(stored.hold.reason, outcome)));
         join_all(verdicts).await;
         key
     }
 
-    async fn apply_verdict(&self, stored: &StoredHold, verdict: Verdict) {
-        let next = match verdict {
-            Verdict::Keep(reason) if reason == stored.hold.reason => return,
-            Verdict::Keep(reason) => Some(Hold {
-                reason,
-                ..stored.hold.clone()
-            }),
-            Verdict::Release => None,
-        };
-        let replaced = self
-            .catalog
-            .replace_hold(&stored.directory, &stored.instance, &stored.hold, next);
-        if let Err(error) = replaced.await {
-            tracing::debug!(instance = %stored.instance, %error, "cannot update a readiness gate; retrying");
+    /// Deletes the records of processes that left long ago, so that they would be held again. Only the leader writes.
+    pub(crate) async fn forget_departures(self: Arc<Self>, system: SystemCaller) {
+        loop {
+            tokio::time::sleep(CLEANUP_INTERVAL).await;
+            if self.kernel.members().is_in_charge() {
+                let now = system.member().expiry_time();
+                for removal in system
+                    .member()
+                    .read(|state| state.expired_departures(now, DEPARTURES_PER_CLEANUP))
+                {
+                    system.submit(CommandAction::WriteRecord(removal));
+                }
+            }
         }
+    }
+}
+
+async fn apply_verdict(system: &SystemCaller, stored: &StoredHold, verdict: Verdict) {
+    let next = match verdict {
+        Verdict::Keep(reason) if reason == stored.hold.reason => return,
+        Verdict::Keep(reason) => Some(Hold {
+            reason,
+            ..stored.hold.clone()
+        }),
+        Verdict::Release => None,
+    };
+    let replaced = system
+        .catalog()
+        .replace_hold(&stored.directory, &stored.instance, &stored.hold, next);
+    if let Err(error) = replaced.await {
+        tracing::debug!(instance = %stored.instance, %error, "cannot update a readiness gate; retrying");
     }
 }
 

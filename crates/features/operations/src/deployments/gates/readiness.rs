@@ -14,11 +14,11 @@ use orana_state::AccountId;
 use orana_transport::ApiResult;
 
 use super::opener::{is_not_ready, readiness_probe};
-use crate::Operations;
+use crate::deployments::Deployments;
 
 const MAX_REASONS: usize = 10;
 
-impl Operations {
+impl Deployments {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
     async fn failing_probes(&self, caller: &Caller, view: &View, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
         let mut probes = BTreeMap::new();
@@ -27,7 +27,7 @@ impl Operations {
             let application = if is_interface { &**instance.application() } else { "" };
             if probes.len() < MAX_REASONS
                 && !instance.is_persistent()
-                && let Some((_, policy)) = view.state().gate_policy(service.id.directory(), application)
+                && let Some(policy) = view.gate_policy(service, application)
                 && let Some(probe) = readiness_probe(instance, &policy)
             {
                 probes.insert(probe, &service.id);
@@ -82,8 +82,8 @@ impl Operations {
         }
 
         let needed = request.revision.unwrap_or(i64::MAX).min(view.revision);
-        let directories = Vec::from_iter(found.iter().map(|(service, _)| service.id.directory().clone()));
-        let report = self.catalog.subscribers(&directories, needed).await;
+        let services = Vec::from_iter(found.iter().map(|(service, _)| service.as_ref()));
+        let report = self.kernel.subscribers(services, needed).await;
         let mut is_notified = BTreeMap::new();
         let mut apply_time = Duration::ZERO;
         for ((service, instance), subscribers) in found.iter().zip(&report.by_directory) {
@@ -95,9 +95,9 @@ impl Operations {
                 *is_notified.entry(subscriber.client()).or_insert(true) &=
                     subscriber.revision >= needed.min(service.revision);
                 apply_time = apply_time.max(if is_dubbo {
-                    self.config.dubbo_apply_time
+                    self.apply_times.dubbo
                 } else {
-                    self.config.plain_apply_time
+                    self.apply_times.other
                 });
             }
         }

@@ -9,20 +9,21 @@ use orana_api::problems::{Mute, MuteProblem, RetireService, UnmuteProblem};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Written, message};
-use orana_catalog::{DEFAULT_GROUP, ServiceId, application_directory};
+use orana_catalog::{DEFAULT_GROUP, FeatureRecord, Records, ServiceId, application_directory};
 use orana_core::audit::{AuditEvent, AuditedProblem};
 use orana_core::{NamespaceId, Timestamp};
-use orana_kernel::Blocking;
 use orana_kernel::lookup::ServiceRef;
+use orana_kernel::{Blocking, SystemCaller};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, Command, CommandAction, Record, State};
+use orana_state::{Area, CommandAction, Record, State};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
 use crate::deployments::proven_providers;
 
+const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
 const MAX_DURATION: Duration = Duration::from_hours(90 * 24);
 /// The retirement of a service that no longer exists is kept for this long, because clients may still ask for it.
@@ -46,6 +47,13 @@ enum MuteEnd {
 impl Record for MuteRecord {
     const AREA: Area = Area::Mutes;
     const VERSION: u8 = 1;
+}
+
+impl FeatureRecord for MuteRecord {
+    /// A mute is stored under the hash of a problem's identity, and is only looked up for a problem that the caller sees.
+    fn is_visible(_: &Records, _: &Caller, _: &[&str], _: &[u8]) -> bool {
+        true
+    }
 }
 
 /// The mute that applies to a problem with an ID. A record that cannot be read mutes nothing.
@@ -195,17 +203,27 @@ impl Operations {
         Ok((problem.clone(), parts))
     }
 
+    /// Only the leader writes.
+    pub(crate) async fn expire_mutes(self: Arc<Self>, system: SystemCaller) {
+        loop {
+            tokio::time::sleep(CLEANUP_INTERVAL).await;
+            if self.kernel.members().is_in_charge()
+                && let Err(error) = self.remove_ended_mutes(system.clone()).await
+            {
+                tracing::debug!(%error, "cannot remove the mutes that have ended; retrying");
+            }
+        }
+    }
+
     /// At the leader: deletes the mutes that have ended.
-    pub(crate) async fn remove_ended_mutes(self: &Arc<Self>, now: Timestamp) -> ApiResult<()> {
-        if self
-            .member
-            .read(|state| state.records(Area::Mutes, &[]).next().is_none())
-        {
+    async fn remove_ended_mutes(self: &Arc<Self>, system: SystemCaller) -> ApiResult<()> {
+        if system.records().entries::<MuteRecord>().next().is_none() {
             return Ok(());
         }
-        let view = self.catalog.unrestricted_view().await?;
-        self.blocking(move |operations| {
-            for stored in view.state().records(Area::Mutes, &[]) {
+        let now = system.member().expiry_time();
+        let view = system.view().await?;
+        self.blocking(move |_| {
+            for stored in view.records().entries::<MuteRecord>() {
                 let has_ended = match MuteRecord::from_bytes(&[stored.name], stored.data).map(|record| record.end) {
                     Ok(MuteEnd::At(until)) => until <= now,
                     Ok(MuteEnd::ReturnOf(id)) => {
@@ -220,8 +238,7 @@ impl Operations {
                 };
                 if has_ended {
                     let removal = MuteRecord::delete(&[stored.name]).expecting(stored.changed);
-                    let command = Command::of_server(CommandAction::WriteRecord(removal));
-                    operations.member.submit_and_forget(command);
+                    system.submit(CommandAction::WriteRecord(removal));
                 }
             }
             Ok(())

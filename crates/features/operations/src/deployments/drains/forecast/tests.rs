@@ -1,11 +1,13 @@
 //! Decides drains in a state with local instances, and with copies of the site `west`.
 
-use orana_catalog::UnrestrictedView;
+use orana_catalog::{LinkRecord, UnrestrictedView};
 use orana_core::ServiceUrl;
 use orana_kernel::fixture::{FixtureNode, view_of, view_of_nodes};
 use orana_kernel::record_change;
 use orana_state::site::{CopyWrite, SITE_KEY, SiteCopy, SitePolicy};
-use orana_state::{AclEntry, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp};
+use orana_state::{
+    AclEntry, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, NodeLifetime, State, WriteOp,
+};
 
 use super::*;
 
