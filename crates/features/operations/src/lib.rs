@@ -14,7 +14,6 @@
 
 mod accounts;
 mod clients;
-mod deployments;
 mod events;
 mod inventory;
 mod last_changes;
@@ -30,7 +29,6 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
-pub use deployments::{ApplyTimes, Deployments};
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -8,6 +8,7 @@ use std::time::Instant;
 use orana_access::{AccessControl, ProtocolKind, Role};
 use orana_catalog::Catalog;
 use orana_configs::Configs;
+use orana_deployments::Deployments;
 use orana_kernel::reuse::MAX_REUSE_TIME;
 use orana_kernel::{Kernel, SystemCaller};
 use orana_member::MemberHandle;
@@ -16,7 +17,6 @@ use orana_sites::Sites;
 use orana_traffic::Traffic;
 
 use crate::clients::{RevisionClock, SurveyCache};
-use crate::deployments::Deployments;
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;

@@ -11,12 +11,11 @@ use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_configs::Configs;
 use orana_core::Timestamp;
+use orana_deployments::{ApplyTimes, Deployments};
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{
-    ApplyTimes, ClientPort, Deployments, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic,
-};
+use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};

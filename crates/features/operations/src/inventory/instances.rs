@@ -13,6 +13,7 @@ use orana_api::services::{
 use orana_api::{Side, TextList, message};
 use orana_catalog::{Instance, Service};
 use orana_core::Timestamp;
+use orana_deployments::OverriddenInstance;
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, owner_of, provider_at};
 use orana_kernel::masking::sees_service_secrets;
@@ -26,7 +27,6 @@ use super::parse_address;
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
 use crate::Operations;
-use crate::deployments::OverriddenInstance;
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.

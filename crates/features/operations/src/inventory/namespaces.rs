@@ -16,6 +16,7 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{Namespace, NamespaceLabel, Service, View};
 use orana_core::NamespaceId;
+use orana_deployments::count_drains_in;
 use orana_kernel::Blocking;
 use orana_kernel::namespaces::{check_label, meant_by, unknown_namespace, visible_namespaces};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -23,7 +24,6 @@ use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
 use crate::Operations;
-use crate::deployments::count_drains_in;
 
 /// The visible namespaces with the counts of their instances and configs.
 fn count_contents(view: &View, caller: &Caller) -> ApiResult<Vec<api::Namespace>> {

@@ -11,6 +11,7 @@ use orana_api::services::ServiceState;
 use orana_catalog::View;
 use orana_configs::{find_rules, open_canary_releases, stopped_rollouts};
 use orana_core::Timestamp;
+use orana_deployments::visible_drains;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
@@ -27,7 +28,6 @@ use super::problems::{
 };
 use super::service_health::ServiceHealth;
 use crate::clients::ClientSurvey;
-use crate::deployments::visible_drains;
 use crate::{Operations, events};
 
 /// The events after which an instance is not serving.

@@ -12,6 +12,7 @@ use orana_api::{Written, message};
 use orana_catalog::{DEFAULT_GROUP, FeatureRecord, Records, ServiceId, application_directory};
 use orana_core::audit::{AuditEvent, AuditedProblem};
 use orana_core::{NamespaceId, Timestamp};
+use orana_deployments::proven_providers;
 use orana_kernel::lookup::ServiceRef;
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::wall_time;
@@ -21,7 +22,6 @@ use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
 use crate::Operations;
-use crate::deployments::proven_providers;
 
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);

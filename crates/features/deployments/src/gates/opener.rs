@@ -20,7 +20,7 @@ use orana_state::setting::InstanceKey;
 use orana_state::{AccountId, CommandAction, ServiceDirectory};
 use tokio::time::MissedTickBehavior;
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 /// Limits the writes that clean up after the readiness gates of one namespace.

@@ -10,7 +10,7 @@ use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::target::DrainTarget;
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 impl Deployments {
     /// Takes all instances of this site out of all lists, for maintenance.

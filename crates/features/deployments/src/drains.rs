@@ -42,17 +42,17 @@ use orana_traffic::{DRY_RUN_TIME, dry_run};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 use forecast::DrainForecast;
 use plan::{DrainContext, DrainRejection, plan_drain};
 use record::is_own_instance;
 use target::{DrainTarget, not_drained};
 
-pub(crate) use forecast::proven_providers;
-
+pub use forecast::proven_providers;
 pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
-pub(crate) use record::{DrainRecord, count_drains_in, visible_drains};
+pub(crate) use record::DrainRecord;
+pub use record::{count_drains_in, visible_drains};
 
 const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -277,7 +277,7 @@ impl Deployments {
 
     /// The drains of an address, of its host, of its site, or of the addresses of a host, that hold in a namespace or
     /// in any.
-    pub(crate) async fn drains_at(
+    pub async fn drains_at(
         &self,
         caller: &Caller,
         view: &View,

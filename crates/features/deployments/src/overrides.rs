@@ -10,7 +10,7 @@ use orana_kernel::lookup::{ServiceRef, find_service, owner_of, parse_address, pr
 use orana_state::setting::{CheckMethod, HealthCheck};
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 /// In the unit of the catalog, where 100 is the default.
 const MAX_WEIGHT: f64 = 1_000_000.0;

@@ -23,7 +23,7 @@ use tokio::time::sleep;
 use super::DrainRecord;
 use super::followers::{MAX_OPEN_DRAINS, QUERY_TIMEOUT};
 use super::progress::{DrainTimes, list_revisions};
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 /// The pause between two reports.
 const INTERVAL: Duration = Duration::from_millis(200);

@@ -21,7 +21,7 @@ use super::DrainRecord;
 use super::forecast::serving_providers;
 use super::process_exit::{AddressObservation, ProcessWatch, RunningProcess};
 use super::target::DrainTarget;
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 /// How long a drain waits for a member that does not respond. By then, the clients that can reach another member have
 /// moved. The slowest ones are Eureka clients, which need two polls.

@@ -18,8 +18,8 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
-use super::overrides::{reject_remote, setting_change};
-use crate::deployments::Deployments;
+use crate::Deployments;
+use crate::overrides::{reject_remote, setting_change};
 
 /// The limits of Nacos.
 const MAX_SERVICE_BYTES: usize = 512;

@@ -1,5 +1,7 @@
 //! Drains, the readiness gate, and the overrides of operators.
 
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
 mod drains;
 mod gates;
 mod overrides;
@@ -15,8 +17,9 @@ use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
 use orana_traffic::Traffic;
 
-pub(crate) use drains::{Deregistrations, DrainObservations, count_drains_in, proven_providers, visible_drains};
-pub(crate) use overrides::OverriddenInstance;
+pub(crate) use drains::{Deregistrations, DrainObservations};
+pub use drains::{count_drains_in, proven_providers, visible_drains};
+pub use overrides::OverriddenInstance;
 
 /// How long consumers need to use a list that they have received.
 #[derive(Clone, Copy, Debug)]

@@ -12,7 +12,7 @@ use orana_transport::ApiResult;
 
 use super::record::is_own_instance;
 use super::target::DrainTarget;
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 /// How long a drain assumes that a removed instance can remain in lists. It covers a client that has to move to another
 /// member, poll, and refresh its cache.

@@ -16,7 +16,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::{CommandAction, LeaseId, ServiceDirectory};
 use orana_transport::ApiResult;
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 struct SuspectRegistration {
     lease: LeaseId,

@@ -10,7 +10,7 @@ use orana_state::audit::AuditNote;
 use orana_transport::ApiResult;
 
 use super::{DrainRecord, drain_id, end_of_drain};
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 

@@ -6,7 +6,7 @@ use orana_access::Role::{Operator, Reader, Viewer};
 use orana_transport::routing::RouteAccess::{RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
 use orana_transport::routing::{Routes, route};
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 impl Deployments {
     /// The routes of this feature.

@@ -14,7 +14,7 @@ use orana_state::AccountId;
 use orana_transport::ApiResult;
 
 use super::opener::{is_not_ready, readiness_probe};
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 const MAX_REASONS: usize = 10;
 

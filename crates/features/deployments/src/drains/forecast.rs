@@ -20,7 +20,7 @@ pub(super) struct DrainForecast {
 }
 
 /// A mapping outlives the providers of an interface, so it is no proof of one.
-pub(crate) fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
+pub fn proven_providers(service: &Service) -> impl Iterator<Item = &Instance> {
     let confirmed = service.mapped_providers.iter().filter(|mapped| mapped.is_confirmed);
     service.instances.iter().chain(confirmed.map(|one| one.instance()))
 }

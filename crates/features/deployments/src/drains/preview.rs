@@ -12,7 +12,7 @@ use orana_transport::{ApiError, ApiResult};
 
 use super::forecast::DrainForecast;
 use super::target::DrainTarget;
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 const MAX_ADDRESSES: usize = 100;
 

@@ -25,7 +25,7 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::ServiceName;
 use serde::{Deserialize, Serialize};
 
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_WAIT: Duration = Duration::from_mins(5);

@@ -18,7 +18,7 @@ use orana_state::{AccountId, ServiceDirectory, Zxid};
 use orana_transport::ApiResult;
 
 use super::{DrainRecord, drain_sequence};
-use crate::deployments::Deployments;
+use crate::Deployments;
 
 /// How long a follower's long poll waits for a new drain.
 pub(super) const QUERY_TIMEOUT: Duration = Duration::from_secs(20);
