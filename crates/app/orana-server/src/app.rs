@@ -190,14 +190,14 @@ async fn run_until_shutdown(
         () = &mut shutdown => return Ok(()),
     };
     let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks);
-    let operations = adapters.operations.clone();
+    let (system, accounts) = (&adapters.system, &adapters.accounts);
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {
-            let creating = first_administrator::create_in_background(member.clone(), operations.clone(), file.clone());
+            let creating = first_administrator::create_in_background(system.clone(), accounts.clone(), file.clone());
             tasks.spawn_once("first-administrator", creating);
         } else {
             tokio::select! {
-                created = Box::pin(first_administrator::create(&member, &operations, file)) => created?,
+                created = Box::pin(first_administrator::create(system, accounts, file)) => created?,
                 error = stop_on_failure(&member, &tasks) => return Err(error),
                 () = &mut shutdown => return Ok(()),
             }

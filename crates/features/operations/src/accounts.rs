@@ -1,17 +1,20 @@
 //! Users, the first administrator, and sessions.
 
 mod audit_log;
-pub(crate) mod audit_stream;
+mod audit_stream;
 mod bindings;
 mod groups;
 mod permissions;
+mod routes;
 mod service_accounts;
 mod single_sign_on;
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use orana_access::{
-    AccessDenied, Account, AccountKind, Caller, Credentials, Role, RoleBinding, SessionKey, SessionToken, SetupSecret,
+    AccessControl, AccessDenied, AccessPolicy, Account, AccountDirectory, AccountKind, Caller, Credentials, FairQueue,
+    Role, RoleBinding, SessionKey, SessionToken, SetupSecret, StreamLimit,
 };
 use orana_api::accounts::{
     AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListUsers, LogIn, LogOut, Login, RemoveUser,
@@ -21,14 +24,25 @@ use orana_api::message;
 use orana_core::Secret;
 use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_kernel::search_words::SearchWords;
-use orana_kernel::{Blocking, record_change};
+use orana_kernel::{Blocking, Kernel, SystemCaller, record_change};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Command, CommandAction, RecordWrite, RejectionReason};
+use orana_state::{CommandAction, RecordWrite, RejectionReason};
 use orana_transport::{ApiError, ApiResult};
 
 use self::bindings::{BindingChange, describe_bindings, describe_role};
-use crate::Operations;
+
+/// The users, service accounts and groups of the cluster, and the readers of its audit log.
+pub struct Accounts {
+    kernel: Arc<Kernel>,
+    access: Arc<AccessControl>,
+    /// The data directory, which holds the setup secret.
+    directory: PathBuf,
+    /// Describing an entry compares two versions line by line, which can take tens of megabytes.
+    audit_reads: FairQueue,
+    /// Open streams of the audit log. Further requests get a 503.
+    audit_streams: Arc<StreamLimit>,
+}
 
 const MIN_PASSWORD_CHARS: usize = 8;
 const MAX_PASSWORD_BYTES: usize = 1024;
@@ -92,14 +106,43 @@ fn audited(name: &str, bindings: &[RoleBinding]) -> AuditedAccount {
     }
 }
 
-impl Operations {
+impl Accounts {
+    /// Creates the feature. If there is no administrator yet, it writes the setup secret into `directory`.
+    pub fn new(kernel: Arc<Kernel>, access: Arc<AccessControl>, directory: PathBuf) -> Arc<Accounts> {
+        let accounts = Arc::new(Accounts {
+            kernel,
+            access,
+            directory,
+            audit_reads: FairQueue::new(2),
+            audit_streams: StreamLimit::new(32),
+        });
+        accounts.offer_setup();
+        accounts
+    }
+
+    /// Who may log in, and how.
+    pub fn policy(&self) -> &AccessPolicy {
+        self.access.policy()
+    }
+
+    /// Whether the server runs in development mode, without authentication.
+    pub fn is_development(&self) -> bool {
+        self.access.is_development()
+    }
+
+    /// Whether the server still waits for its first administrator.
+    pub fn needs_setup(&self) -> bool {
+        self.access.needs_setup()
+    }
+
     /// Lists the local users, and then those of single sign-on.
-    pub async fn list_users(self: &Arc<Self>, _: &Caller, request: ListUsers) -> ApiResult<UserList> {
+    pub async fn list_users(self: &Arc<Self>, caller: &Caller, request: ListUsers) -> ApiResult<UserList> {
         let search = request.q.clone();
-        let users = self.blocking(move |operations| {
+        let directory = self.access.directory(caller)?;
+        let users = self.blocking(move |_| {
             let kinds = [AccountKind::User, AccountKind::External].into_iter();
             Ok(Vec::from_iter(
-                kinds.flat_map(|kind| operations.find_accounts(kind, search.as_deref())),
+                kinds.flat_map(|kind| find_accounts(&directory, kind, search.as_deref())),
             ))
         });
         let users = users.await?;
@@ -133,7 +176,7 @@ impl Operations {
                 "a single sign-on user has the roles of their groups; change those with `orana group update`"
             )));
         }
-        let mut user = self.stored_account(AccountKind::User, &request.name)?;
+        let mut user = stored_account(&self.access.directory(caller)?, AccountKind::User, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut user)?;
         user.by_certificate = request.by_certificate.unwrap_or(user.by_certificate);
         if let Some(password) = request.password {
@@ -183,8 +226,12 @@ impl Operations {
 
     /// Removes a user. For a single sign-on user, this ends all sessions but does not prevent another login.
     pub async fn remove_user(self: &Arc<Self>, caller: &Caller, request: RemoveUser) -> ApiResult<User> {
-        let user = self.stored_account(AccountKind::of_user(&request.name), &request.name)?;
-        let removals = self.member.read(|state| user.remove(state));
+        let user = stored_account(
+            &self.access.directory(caller)?,
+            AccountKind::of_user(&request.name),
+            &request.name,
+        )?;
+        let removals = self.access.directory(caller)?.removal(&user);
         self.store_account(caller, AuditEvent::UserRemoved, request.reason, &user, removals)
             .await?;
         Ok(describe_user(&user))
@@ -203,12 +250,12 @@ impl Operations {
         if !self.access.policy().accepts_secrets(origin) {
             return Err(reject(AccessDenied::PlainText(origin.protocol)));
         }
-        let setup = SetupSecret::of_directory(&self.config.directory);
+        let setup = SetupSecret::of_directory(&self.directory);
         if !setup.matches(request.secret.expose().trim(), self.has_administrator()) {
             return Err(wrong_secret());
         }
-        let stored = self.stored_account(AccountKind::User, &request.name);
-        let mut user = stored.or_else(|_| new_account(AccountKind::User, &request.name))?;
+        let stored = self.access.user(&request.name);
+        let mut user = stored.map_or_else(|| new_account(AccountKind::User, &request.name), Ok)?;
         user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, key) = self.set_password(user, request.password, None).await?;
         self.kernel.members().check_writable()?;
@@ -265,9 +312,12 @@ impl Operations {
     pub async fn log_out(self: &Arc<Self>, caller: &Caller, request: LogOut) -> ApiResult<ClosedSession> {
         // Each round is lost only to another logout of the same account.
         while let Some((session_token, account)) = self.verify_session_token(caller, request.session_token.as_ref()) {
-            let write = self.member.read(|state| session_token.end(&account, state))?;
-            let command = caller.command(CommandAction::WriteRecord(write));
-            match self.member.propose(command).await?.result {
+            let write = self.access.end_session(&session_token, &account)?;
+            match self
+                .kernel
+                .commit_unaudited(caller, CommandAction::WriteRecord(write))
+                .await?
+            {
                 Ok(_) => break,
                 Err(RejectionReason::BadVersion) => {}
                 Err(rejection) => return Err(rejection.into()),
@@ -282,7 +332,12 @@ impl Operations {
     /// # Errors
     /// If the password is too short or too long, if the name belongs to a user with another role, or if the member
     /// cannot write.
-    pub async fn create_first_administrator(&self, name: &str, password: Secret) -> ApiResult<()> {
+    pub async fn create_first_administrator(
+        &self,
+        system: &SystemCaller,
+        name: &str,
+        password: Secret,
+    ) -> ApiResult<()> {
         let mut user = new_account(AccountKind::User, name)?;
         user.bindings = vec![RoleBinding::everywhere(Role::Admin)];
         let (user, _) = self.set_password(user, password, None).await?;
@@ -293,14 +348,13 @@ impl Operations {
             )),
             ..record_change([user.save()])
         };
-        let command = Command::of_server(CommandAction::Audited(Box::new(change)));
-        match self.member.propose(command).await?.result {
+        match system.propose(CommandAction::Audited(Box::new(change))).await?.result {
             Ok(_) => tracing::info!(administrator = name, "setup is complete. {SETUP_NOTICE}"),
             Err(RejectionReason::BadVersion) if self.has_administrator() => {}
             Err(rejection) => return Err(rejection.into()),
         }
         // The secret counts no longer, so a file that stays does no harm.
-        let _ = std::fs::remove_file(SetupSecret::of_directory(&self.config.directory).path);
+        let _ = std::fs::remove_file(SetupSecret::of_directory(&self.directory).path);
         Ok(())
     }
 
@@ -311,7 +365,7 @@ impl Operations {
 
     /// Writes a setup secret if there is neither one nor an administrator.
     pub(crate) fn offer_setup(&self) {
-        let setup = SetupSecret::of_directory(&self.config.directory);
+        let setup = SetupSecret::of_directory(&self.directory);
         if !self.access.needs_setup() || setup.path.exists() {
             return;
         }
@@ -334,19 +388,6 @@ impl Operations {
             return Err(AccessDenied::Forbidden(reason.into()));
         }
         Ok(())
-    }
-
-    fn find_accounts(&self, kind: AccountKind, search: Option<&str>) -> Vec<Account> {
-        let words = SearchWords::new(search);
-        let mut accounts = Account::all(&self.member.clone_state(), kind);
-        accounts.retain(|account| words.occur_in(&account.name));
-        accounts
-    }
-
-    fn stored_account(&self, kind: AccountKind, name: &str) -> ApiResult<Account> {
-        let account = self.member.read(|state| Account::read(state, kind, name));
-        account
-            .ok_or_else(|| ApiError::not_found(message!(UnknownAccount, "there is no account `{name}`", name = name)))
     }
 
     async fn set_password(
@@ -414,4 +455,16 @@ impl Operations {
         self.access
             .verify_session_token(caller.account().and(session_token)?.expose())
     }
+}
+
+fn find_accounts(directory: &AccountDirectory, kind: AccountKind, search: Option<&str>) -> Vec<Account> {
+    let words = SearchWords::new(search);
+    let mut accounts = directory.accounts(kind);
+    accounts.retain(|account| words.occur_in(&account.name));
+    accounts
+}
+
+fn stored_account(directory: &AccountDirectory, kind: AccountKind, name: &str) -> ApiResult<Account> {
+    let account = directory.account(kind, name);
+    account.ok_or_else(|| ApiError::not_found(message!(UnknownAccount, "there is no account `{name}`", name = name)))
 }

@@ -29,6 +29,7 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
+pub use accounts::Accounts;
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

@@ -8,8 +8,6 @@ use orana_access::{FairQueue, StreamLimit};
 pub(crate) struct OperationLimits {
     /// Describing an entry compares two versions line by line, which can take tens of megabytes.
     pub(crate) audit_reads: FairQueue,
-    /// Open streams of the audit log. Further requests get a 503.
-    pub(crate) audit_streams: Arc<StreamLimit>,
     /// Open streams of operator topics in `/v1/events`. Further requests get a 503.
     pub(crate) topic_streams: Arc<StreamLimit>,
     /// A survey holds the subscriptions of all clients.
@@ -20,7 +18,6 @@ impl Default for OperationLimits {
     fn default() -> OperationLimits {
         OperationLimits {
             audit_reads: FairQueue::new(2),
-            audit_streams: StreamLimit::new(32),
             topic_streams: StreamLimit::new(500),
             surveys: FairQueue::new(2),
         }

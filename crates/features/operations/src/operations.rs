@@ -1,7 +1,6 @@
 //! The parts that all operations share, and their background work.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -16,6 +15,7 @@ use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
 use orana_traffic::Traffic;
 
+use crate::accounts::Accounts;
 use crate::clients::{RevisionClock, SurveyCache};
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
@@ -26,8 +26,6 @@ use crate::server_problems::ProblemStarts;
 
 /// The settings of the operations.
 pub struct OperationsConfig {
-    /// The data directory.
-    pub directory: PathBuf,
     /// The ports for clients.
     pub ports: Vec<ClientPort>,
     /// The address of the monitor service.
@@ -60,6 +58,7 @@ pub struct Operations {
     /// TEMPORARY
     pub configs: Arc<Configs>,
     pub(crate) deployments: Arc<Deployments>,
+    pub(crate) accounts: Arc<Accounts>,
     pub(crate) member: MemberHandle,
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) access: Arc<AccessControl>,
@@ -85,6 +84,7 @@ impl Operations {
         traffic: Arc<Traffic>,
         configs: Arc<Configs>,
         deployments: Arc<Deployments>,
+        accounts: Arc<Accounts>,
         catalog: Arc<Catalog>,
         access: Arc<AccessControl>,
         config: OperationsConfig,
@@ -107,6 +107,7 @@ impl Operations {
             traffic,
             configs,
             deployments,
+            accounts,
             catalog,
             access,
             config,
@@ -116,7 +117,6 @@ impl Operations {
         operations.member.add_instance_observer(operations.deliveries.clone());
 
         operations.member.add_instance_observer(operations.last_changes.clone());
-        operations.offer_setup();
         operations
     }
 

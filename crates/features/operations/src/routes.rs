@@ -6,10 +6,9 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_access::Role::{Admin, Operator, Viewer};
 use orana_api::{ExplainProblem, ProblemHint};
-use orana_core::Secret;
 use orana_transport::ApiError;
-use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleEverywhere, RoleOrDrainer};
-use orana_transport::routing::{ResponseHead, Routes, route};
+use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleEverywhere};
+use orana_transport::routing::{Routes, route};
 use utoipa_axum::routes;
 
 use crate::Operations;
@@ -18,17 +17,14 @@ impl Operations {
     /// The routes of all operations.
     pub fn routes(self: &Arc<Self>) -> Routes {
         let mut router = Routes::default();
-        for add_topic in [inventory, changes, monitoring, incidents, accounts, namespaces] {
+        for add_topic in [inventory, monitoring, incidents, namespaces] {
             router = add_topic(router, self);
         }
-        router
-            .add(self, route(Public, explain_problem))
-            .add_handlers(
-                self,
-                RoleButNoGuest(Viewer),
-                routes!(crate::accounts::audit_stream::follow_audit),
-            )
-            .add_handlers(self, Viewer, routes!(crate::service_metrics::service_metrics))
+        router.add(self, route(Public, explain_problem)).add_handlers(
+            self,
+            Viewer,
+            routes!(crate::service_metrics::service_metrics),
+        )
     }
 }
 
@@ -68,18 +64,6 @@ fn inventory(router: Routes, on: &Arc<Operations>) -> Routes {
         .add(on, route(Viewer, Operations::list_events).rows(|list| list.entries))
 }
 
-fn changes(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(
-            on,
-            route(RoleButNoGuest(Viewer), Operations::list_changes).rows(|list| list.changes),
-        )
-        .add(
-            on,
-            route(RoleButNoGuest(Viewer), Operations::list_audit).rows(|list| list.entries),
-        )
-}
-
 fn monitoring(router: Routes, on: &Arc<Operations>) -> Routes {
     router
         .add(on, route(Viewer, Operations::cluster_health))
@@ -111,65 +95,6 @@ fn incidents(router: Routes, on: &Arc<Operations>) -> Routes {
         .add(on, route(Admin, Operations::add_webhook).creates())
         .add(on, route(Admin, Operations::remove_webhook))
         .add(on, route(Admin, Operations::test_webhook))
-}
-
-fn accounts(router: Routes, on: &Arc<Operations>) -> Routes {
-    router
-        .add(on, route(Admin, Operations::list_users).rows(|list| list.users))
-        .add(on, route(Admin, Operations::add_user).creates())
-        .add(on, route(Admin, Operations::change_user))
-        .add(on, route(Admin, Operations::remove_user))
-        .add(
-            on,
-            route(Admin, Operations::list_service_accounts).rows(|list| list.service_accounts),
-        )
-        .add(on, route(Admin, Operations::add_service_account).creates())
-        .add(on, route(Admin, Operations::change_service_account))
-        .add(on, route(Admin, Operations::remove_service_account))
-        .add(on, route(Admin, Operations::rotate_token).creates())
-        .add(on, route(Admin, Operations::revoke_token))
-        .add(on, route(Admin, Operations::list_groups).rows(|list| list.groups))
-        .add(on, route(Admin, Operations::add_group).creates())
-        .add(on, route(Admin, Operations::change_group))
-        .add(on, route(Admin, Operations::remove_group))
-        .add(on, route(Admin, Operations::test_ldap_login))
-        .add(on, route(Admin, Operations::test_oidc_login))
-        .add(on, route(Viewer, Operations::add_personal_token).creates())
-        .add(on, route(Public, Operations::start_oidc_login))
-        .add(
-            on,
-            route(Public, Operations::finish_oidc_login).head(|login| cookie(Some(&login.session_token))),
-        )
-        .add(on, route(RoleOrDrainer(Viewer), Operations::check_permission))
-        .add(
-            on,
-            route(Viewer, Operations::change_password).head(|login| cookie(Some(&login.session_token))),
-        )
-        .add(
-            on,
-            route(Public, Operations::set_up)
-                .creates()
-                .head(|login| cookie(Some(&login.session_token))),
-        )
-        .add(
-            on,
-            route(Public, Operations::log_in).head(|login| cookie(Some(&login.session_token))),
-        )
-        .add(
-            on,
-            route(Public, Operations::session).head(|session| cookie(session.session_token.as_ref())),
-        )
-        .add(
-            on,
-            route(Public, Operations::log_out).head(|ended| cookie(Some(&ended.session_token))),
-        )
-}
-
-fn cookie(session_token: Option<&Secret>) -> ResponseHead {
-    ResponseHead {
-        session_token: session_token.cloned(),
-        ..ResponseHead::default()
-    }
 }
 
 async fn explain_problem(_: &Arc<Operations>, _: &Caller, request: ExplainProblem) -> Result<ProblemHint, ApiError> {

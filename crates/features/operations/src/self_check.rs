@@ -480,7 +480,7 @@ impl Operations {
     /// Shows open ports, defaults in use, and clients that bypass the API.
     pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> ApiResult<SelfCheck> {
         let policy = self.access.policy();
-        let has_administrator = self.has_administrator();
+        let has_administrator = self.accounts.has_administrator();
         let ports = self.config.ports.iter();
         let mut diagnostics: Vec<Diagnostic> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
         diagnostics.extend(check_certificate_users(policy, &self.access.users()));

@@ -15,7 +15,7 @@ use orana_deployments::{ApplyTimes, Deployments};
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{Accounts, ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
@@ -45,6 +45,7 @@ pub(super) struct Adapters {
     pub(super) traffic: Arc<Traffic>,
     pub(super) configs: Arc<Configs>,
     pub(super) deployments: Arc<Deployments>,
+    pub(super) accounts: Arc<Accounts>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -139,12 +140,14 @@ impl Adapters {
             other: config.drain_apply_other,
         };
         let deployments = Deployments::new(kernel.clone(), sites.clone(), traffic.clone(), apply_times);
+        let accounts = Accounts::new(kernel.clone(), access.clone(), config.data.clone());
         let operations = Operations::new(
             kernel.clone(),
             sites.clone(),
             traffic.clone(),
             configs.clone(),
             deployments.clone(),
+            accounts.clone(),
             catalog.clone(),
             access.clone(),
             operations_config(config, http_ports),
@@ -176,6 +179,7 @@ impl Adapters {
             traffic,
             configs,
             deployments,
+            accounts,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -216,6 +220,7 @@ impl Adapters {
             .mount(self.traffic.routes(), Some(&check))
             .mount(self.configs.routes(), Some(&check))
             .mount(self.deployments.routes(), Some(&check))
+            .mount(self.accounts.routes(), Some(&check))
             .mount(self.operations.routes(), Some(&check))
             .finish();
 
@@ -358,7 +363,6 @@ fn client_ports(config: &ServerConfig, http_ports: &[HttpPort]) -> Vec<ClientPor
 
 fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
     OperationsConfig {
-        directory: config.data.clone(),
         ports: client_ports(config, http_ports),
         monitor: config.monitor,
     }

@@ -12,7 +12,7 @@ use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
 
-use crate::operations::Operations;
+use super::Accounts;
 
 /// A part of the audit log for a reader that follows it.
 pub struct AuditStreamPage {
@@ -25,7 +25,7 @@ pub struct AuditStreamPage {
 /// The number of entries that a reader of the stream gets at once.
 const STREAM_PAGE_SIZE: usize = 1000;
 
-impl Operations {
+impl Accounts {
     /// Lists changes and rejections.
     pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> ApiResult<AuditLog> {
         self.audit_page(caller, request, |_| true).await
@@ -33,7 +33,7 @@ impl Operations {
 
     /// The entries that follow the revision `after`.
     pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> ApiResult<AuditStreamPage> {
-        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+        let permit = wait_for_turn(&self.audit_reads, caller).await?;
         let records = self.kernel.records(caller);
         self.blocking(move |_| {
             let _permit = permit;
@@ -103,7 +103,7 @@ impl Operations {
         } else {
             describe_change_row
         };
-        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+        let permit = wait_for_turn(&self.audit_reads, caller).await?;
         let records = self.kernel.records(caller);
         self.blocking(move |_| {
             let _permit = permit;

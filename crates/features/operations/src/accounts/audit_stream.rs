@@ -15,7 +15,7 @@ use orana_access::{Caller, StreamPermit};
 use orana_transport::ApiError;
 use serde::Deserialize;
 
-use crate::Operations;
+use crate::accounts::Accounts;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// An empty line shows clients and proxies that the connection works.
@@ -30,7 +30,7 @@ pub(crate) struct AuditStreamQuery {
 }
 
 struct AuditStream {
-    operations: Arc<Operations>,
+    accounts: Arc<Accounts>,
     caller: Caller,
     after: i64,
     _permit: StreamPermit,
@@ -44,9 +44,9 @@ impl AuditStream {
             if !self.caller.is_current() {
                 return None;
             }
-            self.operations.kernel.prepare_request(false).await.ok()?;
-            if self.operations.kernel.revision() > self.after {
-                let page = self.operations.audit_after(&self.caller, self.after).await.ok()?;
+            self.accounts.kernel.prepare_request(false).await.ok()?;
+            if self.accounts.kernel.revision() > self.after {
+                let page = self.accounts.audit_after(&self.caller, self.after).await.ok()?;
                 self.after = page.through;
                 let mut lines = Vec::new();
                 for entry in &page.entries {
@@ -59,7 +59,7 @@ impl AuditStream {
             }
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
-                () = self.operations.kernel.stopped() => return None,
+                () = self.accounts.kernel.stopped() => return None,
             }
         }
         Some((b"\n".to_vec(), self))
@@ -80,16 +80,16 @@ impl AuditStream {
     )),
 )]
 pub(crate) async fn follow_audit(
-    State(operations): State<Arc<Operations>>,
+    State(accounts): State<Arc<Accounts>>,
     Extension(caller): Extension<Caller>,
     query: Result<Query<AuditStreamQuery>, QueryRejection>,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let permit = operations.limits.audit_streams.try_acquire(&caller);
+    let permit = accounts.audit_streams.try_acquire(&caller);
     let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams of the audit log are open"))?;
     let entries = AuditStream {
-        after: query.after.unwrap_or_else(|| operations.kernel.revision()),
-        operations: operations.clone(),
+        after: query.after.unwrap_or_else(|| accounts.kernel.revision()),
+        accounts: accounts.clone(),
         caller,
         _permit: permit,
     };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orana_access::{AccountKind, Caller, Group, normalize_group};
+use orana_access::{AccountDirectory, AccountKind, Caller, Group, normalize_group};
 use orana_api::message;
 use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup, UserGroup, UserGroupList};
 use orana_core::audit::{AuditEvent, AuditedAccount};
@@ -13,7 +13,7 @@ use orana_transport::{ApiError, ApiResult};
 
 use super::audited;
 use super::bindings::{BindingChange, describe_bindings};
-use crate::Operations;
+use crate::accounts::Accounts;
 
 fn describe_group(group: &Group) -> UserGroup {
     UserGroup {
@@ -32,11 +32,11 @@ fn parse_group_name(name: &str) -> ApiResult<String> {
     })
 }
 
-impl Operations {
+impl Accounts {
     /// Lists the groups that have role bindings.
-    pub async fn list_groups(self: &Arc<Self>, _: &Caller, request: ListGroups) -> ApiResult<UserGroupList> {
+    pub async fn list_groups(self: &Arc<Self>, caller: &Caller, request: ListGroups) -> ApiResult<UserGroupList> {
         let words = SearchWords::new(request.q.as_deref());
-        let mut groups = self.member.read(Group::all);
+        let mut groups = self.access.directory(caller)?.groups();
         groups.retain(|group| words.occur_in(&group.name));
         let selected = self.kernel.pages(&request).describing(&groups, describe_group)?;
         Ok(UserGroupList {
@@ -56,7 +56,7 @@ impl Operations {
 
     /// Changes the role bindings of a group.
     pub async fn change_group(self: &Arc<Self>, caller: &Caller, request: ChangeGroup) -> ApiResult<UserGroup> {
-        let mut group = self.stored_group(&request.name)?;
+        let mut group = stored_group(&self.access.directory(caller)?, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?
             .apply_to(&mut group.bindings, AccountKind::External)?;
         self.store_group(caller, AuditEvent::GroupUpdated, request.reason, &group, group.save())
@@ -65,15 +65,9 @@ impl Operations {
 
     /// Removes the role bindings of a group.
     pub async fn remove_group(self: &Arc<Self>, caller: &Caller, request: RemoveGroup) -> ApiResult<UserGroup> {
-        let group = self.stored_group(&request.name)?;
+        let group = stored_group(&self.access.directory(caller)?, &request.name)?;
         self.store_group(caller, AuditEvent::GroupRemoved, request.reason, &group, group.remove())
             .await
-    }
-
-    fn stored_group(&self, name: &str) -> ApiResult<Group> {
-        let name = parse_group_name(name)?;
-        let group = self.member.read(|state| Group::read(state, &name))?;
-        group.ok_or_else(|| ApiError::not_found(message!(UnknownGroup, "there is no group `{name}`", name = name)))
     }
 
     async fn store_group(
@@ -90,4 +84,10 @@ impl Operations {
             .await?;
         Ok(describe_group(group))
     }
+}
+
+fn stored_group(directory: &AccountDirectory, name: &str) -> ApiResult<Group> {
+    let name = parse_group_name(name)?;
+    let group = directory.group(&name)?;
+    group.ok_or_else(|| ApiError::not_found(message!(UnknownGroup, "there is no group `{name}`", name = name)))
 }

@@ -11,7 +11,8 @@ use orana_kernel::lookup::ServiceRef;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::bindings::{describe_binding, describe_role};
-use crate::Operations;
+use super::stored_account;
+use crate::accounts::Accounts;
 
 fn needed_role(permission: Permission) -> Role {
     match permission {
@@ -89,7 +90,7 @@ fn effect_of(subject: &Caller, binding: &RoleBinding, permission: Permission, re
     }
 }
 
-impl Operations {
+impl Accounts {
     /// Explains whether the caller, or another account, has a permission for a resource.
     pub async fn check_permission(
         self: &Arc<Self>,
@@ -105,7 +106,7 @@ impl Operations {
         let subject = match other {
             Some((kind, name)) => {
                 let administrator = caller.assume(Role::Admin, "check permissions", name)?;
-                administrator.impersonate(self.stored_account(kind, name)?)?
+                administrator.impersonate(stored_account(&self.access.directory(&administrator)?, kind, name)?)?
             }
             None => caller.clone(),
         };

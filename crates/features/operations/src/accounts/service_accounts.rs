@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orana_access::{Account, AccountKind, Caller, Credential};
+use orana_access::{Account, AccountDirectory, AccountKind, Caller, Credential};
 use orana_api::accounts::{
     AddServiceAccount, ChangeServiceAccount, ListServiceAccounts, NewToken, RemoveServiceAccount, RevokeToken,
     RotateToken, ServiceAccount, ServiceAccountList, Token,
@@ -13,22 +13,23 @@ use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use super::bindings::{BindingChange, describe_bindings};
-use super::new_account;
-use crate::Operations;
+use super::{find_accounts, new_account, stored_account};
+use crate::accounts::Accounts;
 
 /// The old and the new token of a rotation.
 const MAX_TOKENS: usize = 2;
 
-impl Operations {
+impl Accounts {
     /// Lists the service accounts.
     pub async fn list_service_accounts(
         self: &Arc<Self>,
-        _: &Caller,
+        caller: &Caller,
         request: ListServiceAccounts,
     ) -> ApiResult<ServiceAccountList> {
-        let accounts = self.find_accounts(AccountKind::Service, request.q.as_deref());
+        let directory = self.access.directory(caller)?;
+        let accounts = find_accounts(&directory, AccountKind::Service, request.q.as_deref());
         let pages = self.kernel.pages(&request);
-        let selected = pages.describing(&accounts, |account| self.describe_service_account(account))?;
+        let selected = pages.describing(&accounts, |account| describe_service_account(&directory, account))?;
         Ok(ServiceAccountList {
             page: selected.page,
             service_accounts: selected.rows,
@@ -54,17 +55,17 @@ impl Operations {
         caller: &Caller,
         request: ChangeServiceAccount,
     ) -> ApiResult<ServiceAccount> {
-        let mut account = self.stored_account(AccountKind::Service, &request.name)?;
+        let mut account = stored_account(&self.access.directory(caller)?, AccountKind::Service, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
         let event = AuditEvent::ServiceAccountUpdated;
         self.store_account(caller, event, request.reason, &account, vec![account.save()])
             .await?;
-        Ok(self.describe_service_account(&account))
+        Ok(describe_service_account(&self.access.directory(caller)?, &account))
     }
 
     /// Generates a second token. Only this response has it.
     pub async fn rotate_token(self: &Arc<Self>, caller: &Caller, request: RotateToken) -> ApiResult<NewToken> {
-        let account = self.stored_account(AccountKind::Service, &request.name)?;
+        let account = stored_account(&self.access.directory(caller)?, AccountKind::Service, &request.name)?;
         if account.credentials.len() >= MAX_TOKENS {
             return Err(ApiError::conflict(message!(
                 TwoTokens,
@@ -84,7 +85,7 @@ impl Operations {
 
     /// Revokes one of two tokens.
     pub async fn revoke_token(self: &Arc<Self>, caller: &Caller, request: RevokeToken) -> ApiResult<ServiceAccount> {
-        let mut account = self.stored_account(AccountKind::Service, &request.name)?;
+        let mut account = stored_account(&self.access.directory(caller)?, AccountKind::Service, &request.name)?;
         let Some(position) = account.credentials.iter().position(|token| token.id() == request.id) else {
             let reason = format!("`{}` has no token `{}`", account.name, shorten(&request.id));
             return Err(ApiError::not_found(reason));
@@ -98,10 +99,10 @@ impl Operations {
             )));
         }
         let mut writes = vec![account.save()];
-        writes.extend(self.member.read(|state| revoked.forget_use(state)));
+        writes.extend(self.access.directory(caller)?.forget_use(&revoked));
         self.store_account(caller, AuditEvent::TokenRemoved, request.reason, &account, writes)
             .await?;
-        Ok(self.describe_service_account(&account))
+        Ok(describe_service_account(&self.access.directory(caller)?, &account))
     }
 
     /// Deletes a service account with its tokens.
@@ -110,9 +111,9 @@ impl Operations {
         caller: &Caller,
         request: RemoveServiceAccount,
     ) -> ApiResult<ServiceAccount> {
-        let account = self.stored_account(AccountKind::Service, &request.name)?;
-        let described = self.describe_service_account(&account);
-        let removals = self.member.read(|state| account.remove(state));
+        let account = stored_account(&self.access.directory(caller)?, AccountKind::Service, &request.name)?;
+        let described = describe_service_account(&self.access.directory(caller)?, &account);
+        let removals = self.access.directory(caller)?.removal(&account);
         self.store_account(
             caller,
             AuditEvent::ServiceAccountRemoved,
@@ -137,22 +138,22 @@ impl Operations {
         self.store_account(caller, event, reason, &account, vec![account.save()])
             .await?;
         Ok(NewToken {
-            account: self.describe_service_account(&account),
+            account: describe_service_account(&self.access.directory(caller)?, &account),
             token: token.into(),
         })
     }
+}
 
-    fn describe_service_account(&self, account: &Account) -> ServiceAccount {
-        let describe = |token: &Credential| Token {
-            id: token.id(),
-            created_at: token.created_at,
-            expires_at: token.expires_at,
-            used_at: self.member.read(|state| token.used_at(state)),
-        };
-        ServiceAccount {
-            name: account.name.clone(),
-            bindings: describe_bindings(&account.bindings),
-            tokens: account.credentials.iter().map(describe).collect(),
-        }
+fn describe_service_account(directory: &AccountDirectory, account: &Account) -> ServiceAccount {
+    let describe = |token: &Credential| Token {
+        id: token.id(),
+        created_at: token.created_at,
+        expires_at: token.expires_at,
+        used_at: directory.used_at(token),
+    };
+    ServiceAccount {
+        name: account.name.clone(),
+        bindings: describe_bindings(&account.bindings),
+        tokens: account.credentials.iter().map(describe).collect(),
     }
 }

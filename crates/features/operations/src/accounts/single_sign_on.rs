@@ -2,21 +2,20 @@
 
 use std::sync::Arc;
 
-use orana_access::{Account, Caller, Group, Identity, LoginFailure, OidcAttempt, ProviderKind, random_text};
+use orana_access::{AccountDirectory, Caller, Identity, LoginFailure, OidcAttempt, ProviderKind, random_text};
 use orana_api::accounts::Login;
 use orana_api::sso::{
     AddPersonalToken, FailedLoginStep, FinishOidcLogin, LoginStep, LoginTest, PersonalToken, StartOidcLogin,
     StartedOidcLogin, TEST_STATE_PREFIX, TestLdapLogin, TestOidcLogin, TestedIdentity, UserGroup,
 };
 use orana_core::Secret;
-use orana_state::State;
 use orana_transport::{ApiError, ApiResult};
 
 use super::bindings::describe_bindings;
 use super::new_login;
-use crate::Operations;
+use crate::accounts::Accounts;
 
-impl Operations {
+impl Accounts {
     /// Starts a login with OpenID Connect.
     pub async fn start_oidc_login(self: &Arc<Self>, caller: &Caller, _: StartOidcLogin) -> ApiResult<StartedOidcLogin> {
         self.check_oidc_enabled()?;
@@ -63,7 +62,7 @@ impl Operations {
         let identity = self
             .access
             .identify_with_ldap(caller.origin().address, name, request.password.expose());
-        Ok(self.report_test(identity.await))
+        Ok(report_test(&self.access.directory(caller)?, identity.await))
     }
 
     /// Starts or finishes the test of an OIDC login.
@@ -72,7 +71,8 @@ impl Operations {
         if let Some(login_secret) = request.login_secret {
             let callback = request.callback.ok_or_else(|| ApiError::missing("callback"))?;
             let attempt = OidcAttempt::new(login_secret);
-            return Ok(self.report_test(
+            return Ok(report_test(
+                &self.access.directory(caller)?,
                 self.access
                     .identify_with_oidc(address, &attempt, callback.expose())
                     .await,
@@ -88,18 +88,8 @@ impl Operations {
                 }),
                 ..LoginTest::default()
             },
-            Err(failure) => self.report_test(Err(failure)),
+            Err(failure) => report_test(&self.access.directory(caller)?, Err(failure)),
         })
-    }
-
-    fn report_test(&self, outcome: Result<Identity, LoginFailure>) -> LoginTest {
-        match outcome {
-            Ok(identity) => self.member.read(|state| describe_identity(state, identity)),
-            Err(LoginFailure { step, reason, .. }) => LoginTest {
-                failure: Some(FailedLoginStep { step, reason }),
-                ..LoginTest::default()
-            },
-        }
     }
 
     fn check_oidc_enabled(&self) -> ApiResult<()> {
@@ -117,8 +107,8 @@ fn new_login_secret(prefix: &str) -> ApiResult<Secret> {
     Ok(format!("{prefix}{random}").into())
 }
 
-fn describe_identity(state: &State, identity: Identity) -> LoginTest {
-    let account = Account::of_identity(state, &identity);
+fn describe_identity(directory: &AccountDirectory, identity: Identity) -> LoginTest {
+    let account = directory.account_of_identity(&identity);
     let reason = match (identity.groups.is_empty(), identity.provider) {
         (true, ProviderKind::Oidc) => "the provider reports no groups; check its mappers and `oidc-groups-claim`",
         (true, ProviderKind::Ldap) => "the directory reports no groups; without `memberOf`, set `ldap-group-filter`",
@@ -129,7 +119,7 @@ fn describe_identity(state: &State, identity: Identity) -> LoginTest {
         reason: reason.to_owned(),
     });
     let describe_group = |name: String| UserGroup {
-        bindings: describe_bindings(&Group::combined_bindings(state, std::slice::from_ref(&name))),
+        bindings: describe_bindings(&directory.combined_bindings(std::slice::from_ref(&name))),
         name,
     };
     LoginTest {
@@ -141,5 +131,15 @@ fn describe_identity(state: &State, identity: Identity) -> LoginTest {
             bindings: describe_bindings(&account.bindings),
         }),
         failure,
+    }
+}
+
+fn report_test(directory: &AccountDirectory, outcome: Result<Identity, LoginFailure>) -> LoginTest {
+    match outcome {
+        Ok(identity) => describe_identity(directory, identity),
+        Err(LoginFailure { step, reason, .. }) => LoginTest {
+            failure: Some(FailedLoginStep { step, reason }),
+            ..LoginTest::default()
+        },
     }
 }
