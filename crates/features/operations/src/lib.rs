@@ -12,7 +12,6 @@
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
-mod accounts;
 mod clients;
 mod events;
 mod inventory;
@@ -29,7 +28,6 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
-pub use accounts::Accounts;
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};

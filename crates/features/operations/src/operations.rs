@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_access::{AccessControl, ProtocolKind, Role};
+use orana_accounts::Accounts;
 use orana_catalog::Catalog;
 use orana_configs::Configs;
 use orana_deployments::Deployments;
@@ -15,7 +16,6 @@ use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
 use orana_traffic::Traffic;
 
-use crate::accounts::Accounts;
 use crate::clients::{RevisionClock, SurveyCache};
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use axum::Router;
 use orana_access::{AccessControl, FairQueue, ProtocolKind};
+use orana_accounts::Accounts;
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
 use orana_configs::Configs;
@@ -15,7 +16,7 @@ use orana_deployments::{ApplyTimes, Deployments};
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{Accounts, ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};

@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_accounts::Accounts;
 use orana_api::ProblemCode;
 use orana_kernel::SystemCaller;
-use orana_operations::Accounts;
 
 use super::ServerError;
 

@@ -12,9 +12,8 @@ use orana_core::audit::{AuditEvent, AuditedAccount};
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use super::bindings::{BindingChange, describe_bindings};
-use super::{find_accounts, new_account, stored_account};
-use crate::accounts::Accounts;
+use crate::bindings::{BindingChange, describe_bindings};
+use crate::{Accounts, find_accounts, new_account, stored_account};
 
 /// The old and the new token of a rotation.
 const MAX_TOKENS: usize = 2;

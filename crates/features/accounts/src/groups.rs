@@ -11,9 +11,8 @@ use orana_state::RecordWrite;
 use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult};
 
-use super::audited;
-use super::bindings::{BindingChange, describe_bindings};
-use crate::accounts::Accounts;
+use crate::bindings::{BindingChange, describe_bindings};
+use crate::{Accounts, audited};
 
 fn describe_group(group: &Group) -> UserGroup {
     UserGroup {

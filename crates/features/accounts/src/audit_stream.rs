@@ -15,7 +15,7 @@ use orana_access::{Caller, StreamPermit};
 use orana_transport::ApiError;
 use serde::Deserialize;
 
-use crate::accounts::Accounts;
+use crate::Accounts;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// An empty line shows clients and proxies that the connection works.

@@ -1,5 +1,7 @@
 //! Users, the first administrator, and sessions.
 
+#![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
+
 mod audit_log;
 mod audit_stream;
 mod bindings;

@@ -8,7 +8,7 @@ use orana_transport::routing::RouteAccess::{Public, RoleButNoGuest, RoleOrDraine
 use orana_transport::routing::{ResponseHead, Routes, route};
 use utoipa_axum::routes;
 
-use crate::accounts::{Accounts, audit_stream};
+use crate::{Accounts, audit_stream};
 
 impl Accounts {
     /// The routes of this feature.

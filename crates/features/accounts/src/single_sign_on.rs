@@ -11,9 +11,8 @@ use orana_api::sso::{
 use orana_core::Secret;
 use orana_transport::{ApiError, ApiResult};
 
-use super::bindings::describe_bindings;
-use super::new_login;
-use crate::accounts::Accounts;
+use crate::bindings::describe_bindings;
+use crate::{Accounts, new_login};
 
 impl Accounts {
     /// Starts a login with OpenID Connect.

@@ -5,7 +5,7 @@ use orana_api::{TextList, accounts as api, message};
 use orana_transport::{ApiError, ApiResult};
 
 /// What a request says about the bindings of an account.
-pub(super) enum BindingChange {
+pub(crate) enum BindingChange {
     Replace(Vec<RoleBinding>),
     /// The short form for an account with one binding. Absent values stay as they are.
     Single {
@@ -25,7 +25,7 @@ fn role_of(role: api::Role) -> Role {
     }
 }
 
-pub(super) fn describe_role(role: Role) -> api::Role {
+pub(crate) fn describe_role(role: Role) -> api::Role {
     match role {
         Role::Drainer => api::Role::Drainer,
         Role::Viewer => api::Role::Viewer,
@@ -36,14 +36,14 @@ pub(super) fn describe_role(role: Role) -> api::Role {
     }
 }
 
-pub(super) fn describe_binding(binding: &RoleBinding) -> api::RoleBinding {
+pub(crate) fn describe_binding(binding: &RoleBinding) -> api::RoleBinding {
     api::RoleBinding {
         role: describe_role(binding.role),
         scopes: binding.scopes.texts().to_vec(),
     }
 }
 
-pub(super) fn describe_bindings(bindings: &[RoleBinding]) -> Vec<api::RoleBinding> {
+pub(crate) fn describe_bindings(bindings: &[RoleBinding]) -> Vec<api::RoleBinding> {
     bindings.iter().map(describe_binding).collect()
 }
 
@@ -79,7 +79,7 @@ fn explain(error: InvalidBindings) -> ApiError {
 
 impl BindingChange {
     /// Parses the fields `role`, `scopes` and `bindings` of a request.
-    pub(super) fn new(
+    pub(crate) fn new(
         role: Option<api::Role>,
         scopes: Option<TextList>,
         bindings: Option<Vec<api::RoleBinding>>,
@@ -103,12 +103,12 @@ impl BindingChange {
         Ok(BindingChange::Replace(parsed))
     }
 
-    pub(super) fn apply(self, account: &mut Account) -> ApiResult<()> {
+    pub(crate) fn apply(self, account: &mut Account) -> ApiResult<()> {
         self.apply_to(&mut account.bindings, account.kind)
     }
 
     /// Changes bindings that accounts of this kind get.
-    pub(super) fn apply_to(self, bindings: &mut Vec<RoleBinding>, kind: AccountKind) -> ApiResult<()> {
+    pub(crate) fn apply_to(self, bindings: &mut Vec<RoleBinding>, kind: AccountKind) -> ApiResult<()> {
         match (self, &mut bindings[..]) {
             (BindingChange::Replace(replacement), _) => *bindings = replacement,
             (

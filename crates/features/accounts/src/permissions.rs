@@ -10,9 +10,8 @@ use orana_core::NamespaceId;
 use orana_kernel::lookup::ServiceRef;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
-use super::bindings::{describe_binding, describe_role};
-use super::stored_account;
-use crate::accounts::Accounts;
+use crate::bindings::{describe_binding, describe_role};
+use crate::{Accounts, stored_account};
 
 fn needed_role(permission: Permission) -> Role {
     match permission {

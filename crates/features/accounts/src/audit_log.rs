@@ -12,7 +12,7 @@ use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
 
-use super::Accounts;
+use crate::Accounts;
 
 /// A part of the audit log for a reader that follows it.
 pub struct AuditStreamPage {
