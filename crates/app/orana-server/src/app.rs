@@ -12,6 +12,7 @@ mod bridges;
 mod certificates;
 mod console;
 mod development;
+mod features;
 mod fingerprint;
 mod first_administrator;
 mod http_api;
@@ -190,7 +191,7 @@ async fn run_until_shutdown(
         () = &mut shutdown => return Ok(()),
     };
     let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks);
-    let (system, accounts) = (&adapters.system, &adapters.accounts);
+    let (system, accounts) = (&adapters.features.system, &adapters.features.accounts);
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {
             let creating = first_administrator::create_in_background(system.clone(), accounts.clone(), file.clone());
@@ -206,13 +207,17 @@ async fn run_until_shutdown(
     if member.has_other_members() {
         tasks.spawn_once(
             "config-preload",
-            preload::load_in_background(adapters.configs.clone(), adapters.system.clone(), preloaded),
+            preload::load_in_background(
+                adapters.features.configs.clone(),
+                adapters.features.system.clone(),
+                preloaded,
+            ),
         );
     } else {
         // Before the `ready` line, so that the first client of a test finds them.
         tokio::select! {
             biased;
-            loaded = Box::pin(preload::load(adapters.configs.clone(), adapters.system.clone(), preloaded)) => loaded?,
+            loaded = Box::pin(preload::load(adapters.features.configs.clone(), adapters.features.system.clone(), preloaded)) => loaded?,
             error = stop_on_failure(&member, &tasks) => return Err(error),
             () = &mut shutdown => return Ok(()),
         }
@@ -315,7 +320,12 @@ fn accept_clients(
         let accepting =
             RpcSupervisor::serve_dubbo_port(listener, monitor.connection_server(), access, tasks.stopping());
         let host = client_host.map_or(bound.address.ip().to_string(), str::to_owned);
-        let service = serve_monitor(adapters.traffic.clone(), adapters.system.clone(), monitor, &host);
+        let service = serve_monitor(
+            adapters.features.traffic.clone(),
+            adapters.features.system.clone(),
+            monitor,
+            &host,
+        );
         let service = service.map_err(|source| bound.error(source))?;
         tasks.spawn_graceful(
             "monitor-listener",

@@ -25,17 +25,22 @@ use std::time::Instant;
 
 use orana_access::Caller;
 use orana_api::clients::{ClientList, ListClients};
-use orana_catalog::{ClientScope, View};
+use orana_catalog::{ClientScope, Exception, MemberClients, View};
 use orana_kernel::Blocking;
 use orana_kernel::search_words::SearchWords;
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::Diagnostics;
 
 pub(crate) use self::survey::{ClientSurvey, RevisionClock, SurveyCache};
 pub(crate) use self::table::{ClientTable, KnownClient};
 
-impl Operations {
+impl Diagnostics {
+    /// What each member reports about its clients. Resolve every subject through the caller's view before it is shown.
+    pub(crate) async fn client_reports(&self, scope: ClientScope) -> Vec<MemberClients> {
+        self.kernel.unfiltered_clients(Exception::ClientReports, scope).await
+    }
+
     /// Lists the clients of all members. A caller with scopes gets those that use something within them.
     pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> ApiResult<ClientList> {
         let pages = self.kernel.pages(&request);
@@ -74,10 +79,7 @@ impl Operations {
         // The view is older than the reports, so a client that was current counts as current.
         let view = self.kernel.view(caller).await?;
         let settled_revision = self.revision_clock.settled(Instant::now());
-        let mut responses = self.catalog.clients(scope).await;
-        for response in &mut responses {
-            response.address = self.kernel.members().name_of(&response.address);
-        }
+        let responses = self.client_reports(scope).await;
         let caller = caller.clone();
         self.blocking(move |_| {
             work(

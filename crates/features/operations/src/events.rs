@@ -15,7 +15,7 @@ use orana_member::wall_time;
 use orana_state::{ChangeOrigin, InstanceEvent};
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::Diagnostics;
 
 pub(crate) use deliveries::DeliveryTracker;
 pub(crate) use timeline::type_of_change;
@@ -101,7 +101,7 @@ fn namespace_of(text: &str) -> Option<String> {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the newest entries of the event log.
     pub async fn list_events(self: &Arc<Self>, caller: &Caller, request: ListEvents) -> ApiResult<EventList> {
         let pages = self.kernel.pages(&request);

@@ -19,7 +19,7 @@ use orana_state::{
 };
 use orana_transport::ApiResult;
 
-use crate::Operations;
+use crate::Diagnostics;
 
 const SLOTS: usize = 1 << 15;
 /// Operators write these records, and any page can show them. Accounts are not among them, because the use of a
@@ -107,7 +107,7 @@ impl InstanceObserver for LastChanges {
     }
 
     fn instance_changed(&self, change: &InstanceChange<'_>) {
-        // Such a change has no revision. See `Operations::provisional_generation`.
+        // Such a change has no revision. See `Diagnostics::provisional_generation`.
         if change.origin == ChangeOrigin::Provisional {
             return;
         }
@@ -196,7 +196,7 @@ impl ChangeFilter {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// The filter of a subject. It leaves out what the caller may not see, without an error, so that a stream does
     /// not tell whether such a subject exists. An application or a service can gain directories, so a filter that is
     /// kept must be made again from time to time.
@@ -233,12 +233,12 @@ impl Operations {
     }
 
     /// The revision of the last write that passes the filter; 0 if this member has applied none since its start.
-    pub fn last_change(&self, filter: &ChangeFilter) -> i64 {
+    pub fn last_change(&self, caller: &Caller, filter: &ChangeFilter) -> i64 {
         let latest = self.last_changes.latest(filter);
         if !filter.has_audit_log {
             return latest;
         }
-        let audited = self.member.read(|state| state.last_audited());
+        let audited = self.kernel.records(caller).last_audited();
         audited.map_or(latest, |zxid| zxid.0.max(latest))
     }
 }

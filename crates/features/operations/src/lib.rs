@@ -2,7 +2,7 @@
 //! console, the command line and scripts all reach it through the router of `orana-server`.
 //!
 //! ```text
-//!  (&Caller, request of orana-api) ─▶ Operations ─▶ decision over a View ─▶ command ─▶ response of orana-api
+//!  (&Caller, request of orana-api) ─▶ Diagnostics ─▶ decision over a View ─▶ command ─▶ response of orana-api
 //! ```
 //!
 //! This crate knows no HTTP. The route has checked the role of the caller; an operation checks its scopes. Services and
@@ -13,13 +13,12 @@
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
 mod clients;
+mod diagnostics;
 mod events;
 mod inventory;
 mod last_changes;
-mod limits;
 mod members;
 mod metric_history;
-mod operations;
 mod routes;
 mod self_check;
 mod server_problems;
@@ -28,8 +27,8 @@ mod topic_stream;
 mod tree;
 mod webhooks;
 
+pub use diagnostics::{ClientPort, Diagnostics, DiagnosticsSettings, Features, ProtocolLoad};
 pub use inventory::{ServiceGauges, ServiceMetrics};
 pub use last_changes::ChangeFilter;
 pub use metric_history::{ProtocolReport, ProtocolTraffic};
-pub use operations::{ClientPort, Operations, OperationsConfig, ProtocolLoad};
-pub use topic_stream::{is_operator_topic, stream_topics};
+pub use topic_stream::is_operator_topic;

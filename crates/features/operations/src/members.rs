@@ -11,7 +11,7 @@ use orana_member::{MemberQuery, MemberSummary, QueryEncoding};
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::Diagnostics;
 use crate::metric_history::HistoryQuery;
 
 #[derive(Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl MemberQuery for LoadQuery {
     type Answer = LoadReport;
 }
 
-impl Operations {
+impl Diagnostics {
     pub(crate) fn answer_members(self: &Arc<Self>) {
         let member = self.kernel.members();
         member.answer(self, |this, LoadQuery| Ok(this.load()));

@@ -14,7 +14,7 @@ use orana_member::{DurationCounts, MemberQuery, QueryEncoding, wall_time};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::Diagnostics;
 
 const STEP: Duration = Duration::from_secs(10);
 /// One hour.
@@ -100,7 +100,7 @@ fn sample_between(earlier: &MetricReading, later: &MetricReading, elapsed: Durat
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Shows the main metrics of one member in the last hour.
     pub async fn metric_history(self: &Arc<Self>, _: &Caller, request: GetMetricHistory) -> ApiResult<MetricHistory> {
         let own = self.kernel.members().own_status().member.to_string();
@@ -133,7 +133,7 @@ impl Operations {
         let mut read_at = tokio::time::Instant::now();
         loop {
             tokio::time::sleep(STEP).await;
-            let Ok(later) = self.blocking(|operations| Ok(operations.read_metrics())).await else {
+            let Ok(later) = self.blocking(|this| Ok(this.read_metrics())).await else {
                 continue;
             };
             self.samples.push(sample_between(&earlier, &later, read_at.elapsed()));

@@ -11,7 +11,7 @@ use orana_api::overview::{
     SelfCheck,
 };
 use orana_api::{Message, message};
-use orana_catalog::{Records, View, configs_of, describe_protocol_kind};
+use orana_catalog::{Exception, Records, View, configs_of, describe_protocol_kind};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
 use orana_kernel::Blocking;
@@ -22,7 +22,7 @@ use orana_state::State;
 use orana_transport::ApiResult;
 use orana_wire::zookeeper::data::session_password;
 
-use crate::{ClientPort, Operations};
+use crate::{ClientPort, Diagnostics};
 
 const RECENT_PERIOD: Duration = Duration::from_hours(30 * 24);
 const MAX_SEARCHED_WRITES: usize = 1_000;
@@ -476,15 +476,19 @@ fn check_releases(view: &View) -> Option<Diagnostic> {
     Some(diagnostic(DiagnosticLevel::Ok, named_target("Dubbo"), text, None))
 }
 
-impl Operations {
+impl Diagnostics {
     /// Shows open ports, defaults in use, and clients that bypass the API.
     pub async fn self_check(self: &Arc<Self>, caller: &Caller, _: GetSelfCheck) -> ApiResult<SelfCheck> {
-        let policy = self.access.policy();
-        let has_administrator = self.accounts.has_administrator();
-        let ports = self.config.ports.iter();
+        let policy = self.features.accounts.policy();
+        let has_administrator = self.features.accounts.has_administrator();
+        let ports = self.settings.ports.iter();
         let mut diagnostics: Vec<Diagnostic> = ports.map(|port| check_port(port, policy, has_administrator)).collect();
-        diagnostics.extend(check_certificate_users(policy, &self.access.users()));
-        if self.access.is_development() {
+        let state = self.kernel.unfiltered_state(Exception::SelfCheck);
+        diagnostics.extend(check_certificate_users(
+            policy,
+            &Account::all(&state, AccountKind::User),
+        ));
+        if self.features.accounts.is_development() {
             diagnostics.push(warning(
                 area_target(DiagnosticArea::Users),
                 message!(
@@ -525,7 +529,7 @@ impl Operations {
             ));
         }
         diagnostics.extend(self.server_problems(caller).await.iter().filter_map(check_member));
-        if let Some(address) = self.config.monitor
+        if let Some(address) = self.settings.monitor
             && !is_loopback(address)
         {
             let text = message!(
@@ -543,15 +547,15 @@ impl Operations {
         }
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
-        self.blocking(move |operations| {
-            for protocol in &operations.access.policy().plain_logins {
-                let ports = &operations.config.ports;
-                diagnostics.push(check_plain_logins(*protocol, ports, view.state(), wall_time()));
+        self.blocking(move |this| {
+            for protocol in &this.features.accounts.policy().plain_logins {
+                let ports = &this.settings.ports;
+                diagnostics.push(check_plain_logins(*protocol, ports, &state, wall_time()));
             }
             // These would tell one team which attacks on the others are worth trying.
             if caller.sees_everything() {
-                diagnostics.extend(check_secrets(view.state()));
-                diagnostics.extend(check_imported_sessions(view.state()));
+                diagnostics.extend(check_secrets(&state));
+                diagnostics.extend(check_imported_sessions(&state));
             }
             diagnostics.extend(check_writers(view.records(), wall_time()));
             diagnostics.extend(check_releases(&view));

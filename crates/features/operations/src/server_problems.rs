@@ -11,7 +11,7 @@ use orana_core::Timestamp;
 use orana_member::panic_policy::Mutex;
 use orana_member::{MAX_CLOCK_SKEW, StateUsage, wall_time};
 
-use crate::Operations;
+use crate::Diagnostics;
 
 /// A certificate that expires within this time is a problem.
 const CERTIFICATE_WARNING_PERIOD: Duration = Duration::from_hours(30 * 24);
@@ -114,13 +114,16 @@ fn find_problems(members: &[MemberHealth], no_quorum: Option<OpenProblem>, now: 
     problems
 }
 
-impl Operations {
+impl Diagnostics {
     /// The problems of members and cluster, the most urgent one first.
     pub(crate) async fn server_problems(self: &Arc<Self>, caller: &Caller) -> Vec<OpenProblem> {
-        let (members, of_links) = tokio::join!(self.describe_members(), Box::pin(self.sites.link_problems(caller)));
+        let (members, of_links) = tokio::join!(
+            self.describe_members(),
+            Box::pin(self.features.sites.link_problems(caller))
+        );
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
-        if !caller.is_guest() && self.access.needs_setup() {
+        if !caller.is_guest() && self.features.accounts.needs_setup() {
             problems.push(OpenProblem::new(
                 OpenProblemKind::NoAdministrator,
                 &self.kernel.members().own_name(),

@@ -12,7 +12,7 @@ use orana_access::Caller;
 use orana_api::overview::OpenProblemKind;
 use orana_transport::ApiError;
 
-use crate::{Operations, ServiceGauges, ServiceMetrics};
+use crate::{Diagnostics, ServiceGauges, ServiceMetrics};
 
 const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -29,11 +29,11 @@ const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
     )),
 )]
 pub(crate) async fn service_metrics(
-    State(operations): State<Arc<Operations>>,
+    State(diagnostics): State<Arc<Diagnostics>>,
     Extension(caller): Extension<Caller>,
 ) -> Result<Response, ApiError> {
-    operations.kernel.prepare_request(false).await?;
-    let metrics = Box::pin(operations.service_metrics(&caller)).await?;
+    diagnostics.kernel.prepare_request(false).await?;
+    let metrics = Box::pin(diagnostics.service_metrics(&caller)).await?;
     Ok(([(header::CONTENT_TYPE, CONTENT_TYPE)], render(&metrics)).into_response())
 }
 

@@ -16,7 +16,7 @@ use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList}
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 
-use crate::{ChangeFilter, Operations};
+use crate::{ChangeFilter, Diagnostics};
 
 const MAX_TOPICS: usize = 16;
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -69,7 +69,7 @@ struct WatchedTopic {
 }
 
 struct TopicStream {
-    operations: Arc<Operations>,
+    diagnostics: Arc<Diagnostics>,
     caller: Caller,
     topics: Vec<WatchedTopic>,
     /// The revision at which the topics were last read.
@@ -112,32 +112,38 @@ impl TopicResponse {
 
 impl WatchedTopic {
     /// The answer at `revision`.
-    async fn read(&mut self, operations: &Arc<Operations>, caller: &Caller, revision: i64) -> ApiResult<TopicResponse> {
-        operations.kernel.prepare_request(false).await?;
+    async fn read(
+        &mut self,
+        diagnostics: &Arc<Diagnostics>,
+        caller: &Caller,
+        revision: i64,
+    ) -> ApiResult<TopicResponse> {
+        diagnostics.kernel.prepare_request(false).await?;
         Ok(match self.topic.clone() {
             Topic::Revision => TopicResponse::Revision { revision },
             Topic::Changes(subject) => {
                 let (filter, made_at) = match self.filter.take() {
                     Some((filter, made_at)) if made_at.elapsed() < REFRESH_INTERVAL => (filter, made_at),
-                    _ => (operations.change_filter(caller, &subject).await?, Instant::now()),
+                    _ => (diagnostics.change_filter(caller, &subject).await?, Instant::now()),
                 };
-                let revision = operations.last_change(&filter);
+                let revision = diagnostics.last_change(caller, &filter);
                 self.filter = Some((filter, made_at));
                 TopicResponse::Revision { revision }
             }
-            Topic::Overview => TopicResponse::Overview(operations.overview(caller, GetOverview::default()).await?),
+            Topic::Overview => TopicResponse::Overview(diagnostics.overview(caller, GetOverview::default()).await?),
             Topic::Services => {
-                TopicResponse::Services(operations.list_services(caller, ListServices::default()).await?)
+                TopicResponse::Services(diagnostics.list_services(caller, ListServices::default()).await?)
             }
             Topic::Service(id) => {
                 let request = GetService {
                     id,
                     ..GetService::default()
                 };
-                TopicResponse::Service(operations.get_service(caller, request).await?.into())
+                TopicResponse::Service(diagnostics.get_service(caller, request).await?.into())
             }
             Topic::Drain(address) => TopicResponse::Drain(
-                operations
+                diagnostics
+                    .features
                     .deployments
                     .get_drain(
                         caller,
@@ -177,15 +183,15 @@ impl TopicStream {
         if self.revision.is_some() {
             tokio::select! {
                 () = tokio::time::sleep(CHECK_INTERVAL) => {}
-                () = self.operations.kernel.stopped() => return None,
+                () = self.diagnostics.kernel.stopped() => return None,
             }
         }
         if !self.caller.is_current() {
             return None;
         }
-        let revision = self.operations.kernel.revision();
+        let revision = self.diagnostics.kernel.revision();
         let generation = {
-            let kernel = &self.operations.kernel;
+            let kernel = &self.diagnostics.kernel;
             kernel.members().is_provisional().then(|| kernel.service_generation())
         };
         let has_provisional_change = std::mem::replace(&mut self.generation, generation) != generation;
@@ -208,7 +214,7 @@ impl TopicStream {
             if !is_drain && (!watched.is_due || started < watched.rests_until) {
                 continue;
             }
-            let response = watched.read(&self.operations, &self.caller, revision).await;
+            let response = watched.read(&self.diagnostics, &self.caller, revision).await;
             watched.is_due = false;
             watched.rests_until = started + (started.elapsed() * REST_FACTOR).min(REFRESH_INTERVAL);
             let response = response.unwrap_or_else(|error| TopicResponse::Failure {
@@ -230,48 +236,50 @@ pub fn is_operator_topic(name: &str) -> bool {
     }
 }
 
-/// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT` and `revision`, at most
-/// four events per second each. `last_id` is the `Last-Event-ID` of the client.
-pub fn stream_topics(
-    operations: &Arc<Operations>,
-    caller: Caller,
-    topics: &str,
-    last_id: Option<i64>,
-) -> Result<Response, ApiError> {
-    let parse = |name: &str| {
-        Some(WatchedTopic {
-            name: name.to_owned(),
-            topic: Topic::parse(name)?,
-            sent: None,
-            is_due: false,
-            rests_until: Instant::now(),
-            filter: None,
-        })
-    };
-    let topics: Option<Vec<_>> = topics.split(',').map(parse).collect();
-    let Some(topics) = topics.filter(|topics| topics.len() <= MAX_TOPICS) else {
-        let expected =
-            "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT`";
-        return Err(ApiError::field("topics", expected));
-    };
-    let permit = operations.limits.topic_streams.try_acquire(&caller);
-    let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams are open"))?;
-    // A greater id is older than a backup that was restored.
-    let first = if last_id > Some(operations.kernel.revision()) {
-        Event::default().event("reset").data("{}")
-    } else {
-        Event::default().retry(RETRY_DELAY)
-    };
-    let topics = TopicStream {
-        operations: operations.clone(),
-        caller,
-        topics,
-        revision: last_id,
-        generation: None,
-        refreshed_at: Instant::now(),
-        _permit: permit,
-    };
-    let later = stream::unfold(topics, |topics| Box::pin(topics.next())).flat_map(stream::iter);
-    let events = stream::iter([first]).chain(later).map(Ok::<_, Infallible>);
-    Ok(Sse::new(events).keep_alive(KeepAlive::new()).into_response())
+impl Diagnostics {
+    /// Streams the topics `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT` and `revision`, at most
+    /// four events per second each. `last_id` is the `Last-Event-ID` of the client.
+    pub fn stream_topics(
+        self: &Arc<Self>,
+        caller: Caller,
+        topics: &str,
+        last_id: Option<i64>,
+    ) -> Result<Response, ApiError> {
+        let parse = |name: &str| {
+            Some(WatchedTopic {
+                name: name.to_owned(),
+                topic: Topic::parse(name)?,
+                sent: None,
+                is_due: false,
+                rests_until: Instant::now(),
+                filter: None,
+            })
+        };
+        let topics: Option<Vec<_>> = topics.split(',').map(parse).collect();
+        let Some(topics) = topics.filter(|topics| topics.len() <= MAX_TOPICS) else {
+            let expected =
+                "expected at most 16 of `overview`, `services`, `service:ID`, `drain:ADDRESS`, `changes:SUBJECT`";
+            return Err(ApiError::field("topics", expected));
+        };
+        let permit = self.topic_streams.try_acquire(&caller);
+        let permit = permit.ok_or_else(|| ApiError::unavailable("too many streams are open"))?;
+        // A greater id is older than a backup that was restored.
+        let first = if last_id > Some(self.kernel.revision()) {
+            Event::default().event("reset").data("{}")
+        } else {
+            Event::default().retry(RETRY_DELAY)
+        };
+        let topics = TopicStream {
+            diagnostics: self.clone(),
+            caller,
+            topics,
+            revision: last_id,
+            generation: None,
+            refreshed_at: Instant::now(),
+            _permit: permit,
+        };
+        let later = stream::unfold(topics, |topics| Box::pin(topics.next())).flat_map(stream::iter);
+        let events = stream::iter([first]).chain(later).map(Ok::<_, Infallible>);
+        Ok(Sse::new(events).keep_alive(KeepAlive::new()).into_response())
+    }
 }

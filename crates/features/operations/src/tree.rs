@@ -18,7 +18,7 @@ use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeRef, Permission, State, is_instance_node, path};
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use crate::Operations;
+use crate::Diagnostics;
 use crate::clients::{ClientTable, KnownClient};
 
 const MAX_LISTED_WATCHERS: usize = 50;
@@ -183,9 +183,11 @@ impl<'s> OpenNode<'s> {
     }
 
     fn describe(&self, shown_path: String, table: ClientTable, view: &View, caller: &Caller) -> Node {
-        let stored_data = self.data(view.state());
+        let stored_data = self.data(permissions::tree_of(view.records()));
         let config = permissions::config_at(&self.path);
-        let is_protected = config.as_ref().is_some_and(|id| id.is_protected(view.state()));
+        let is_protected = config
+            .as_ref()
+            .is_some_and(|id| id.is_protected(permissions::tree_of(view.records())));
         let may_read = permissions::is_granted(caller, &self.path) && (!is_protected || caller.overrides_acls());
         let (data, encoding) = if may_read {
             permissions::shown_data(&stored_data, sees_node_secrets(caller, &self.path))
@@ -216,15 +218,16 @@ impl<'s> OpenNode<'s> {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the children of a node of the tree.
     pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> ApiResult<NodeList> {
         let path = requested_path(request.path.as_deref())?;
         let pages = self.kernel.pages(&request);
         let caller = caller.clone();
-        self.blocking(move |operations| {
-            let state = operations.member.clone_state();
-            let parent = open_node(&state, &path, &caller)?;
+        self.blocking(move |this| {
+            let records = this.kernel.records(&caller);
+            let state = permissions::tree_of(&records);
+            let parent = open_node(state, &path, &caller)?;
             let words = SearchWords::new(request.q.as_deref());
             let visible = parent.visible_children(&caller);
             let mut hidden = 0;
@@ -258,15 +261,16 @@ impl Operations {
         let stored = self.blocking({
             let shown = shown.clone();
             let caller = caller.clone();
-            move |operations| {
-                let state = operations.member.clone_state();
-                open_node(&state, &shown, &caller).map(|node| node.path)
+            move |this| {
+                let records = this.kernel.records(&caller);
+                let state = permissions::tree_of(&records);
+                open_node(state, &shown, &caller).map(|node| node.path)
             }
         });
         let stored = stored.await?;
         let scope = ClientScope::Nodes(vec![stored.as_str().into(), path::parent(&stored).into()]);
         self.with_clients(caller, scope, move |table, view, caller| {
-            let node = open_node(view.state(), &shown, caller)?;
+            let node = open_node(permissions::tree_of(view.records()), &shown, caller)?;
             Ok(node.describe(shown, table, view, caller))
         })
         .await

@@ -28,7 +28,7 @@ use serde::{Deserialize, Serialize};
 
 use self::format::OutgoingMessage;
 use self::plan::WebhookProgress;
-use crate::Operations;
+use crate::Diagnostics;
 
 const MAX_TARGETS: usize = 50;
 const MAX_NAME_BYTES: usize = 64;
@@ -154,7 +154,7 @@ fn check_request(request: &AddWebhook) -> ApiResult<()> {
     Ok(())
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the webhook targets with their latest deliveries.
     pub async fn list_webhooks(self: &Arc<Self>, caller: &Caller, _: ListWebhooks) -> ApiResult<WebhookList> {
         let records = self.kernel.records(caller);

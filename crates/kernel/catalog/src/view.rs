@@ -138,8 +138,7 @@ impl View {
         View::new(state, cache.table(), revision, 0)
     }
 
-    /// TEMPORARY
-    pub fn state(&self) -> &State {
+    pub(crate) fn state(&self) -> &State {
         &self.records.state
     }
 

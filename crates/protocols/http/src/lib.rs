@@ -22,6 +22,7 @@ mod instances;
 mod interfaces;
 mod new_instance;
 mod open_streams;
+mod problem_hints;
 mod shared_lease;
 
 use std::sync::Arc;
@@ -57,6 +58,7 @@ pub fn routes(instances: &Arc<InstanceApi>, read_status: &StatusReader) -> Route
     let member = instances.catalog.member();
     let backups = backup::BackupSource::new(member.clone());
     let routes = Routes::default()
+        .add(&(), route(RouteAccess::Public, problem_hints::explain_problem))
         .add(read_status, route(Viewer, status))
         .add_handlers(&backups, AdminOrServerUser, routes!(backup::get_backup))
         .add(member, route(AdminOrServerUser, imported_stats::import_stats));

@@ -1,5 +1,5 @@
-//! Starts the catalog, the protocol adapters and the operations, and connects them. This is the only place that knows
-//! all of them. Each protocol adapter exists even if its port is disabled.
+//! Starts the catalog, the protocol adapters and the features, and connects them.
+//! Each protocol adapter exists even if its port is disabled.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -7,30 +7,24 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use axum::Router;
 use orana_access::{AccessControl, FairQueue, ProtocolKind};
-use orana_accounts::Accounts;
 use orana_api::cluster::MemberLoad;
 use orana_catalog::Catalog;
-use orana_configs::Configs;
 use orana_core::Timestamp;
-use orana_deployments::{ApplyTimes, Deployments};
-use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_member::MemberHandle;
 use orana_member::supervisor::{Supervisor, TaskHealth, TaskMonitor};
-use orana_operations::{ClientPort, Operations, OperationsConfig, ProtocolReport, ProtocolTraffic};
+use orana_operations::{ClientPort, ProtocolReport, ProtocolTraffic};
 use orana_protocol_dubbo::DubboAdapter;
 use orana_protocol_eureka::EurekaAdapter;
 use orana_protocol_http::{CopyTranslators, InstanceApi, StatusReader};
 use orana_protocol_nacos::{NacosAdapter, NacosFeatures};
 use orana_protocol_zookeeper::ZooKeeperAdapter;
-use orana_sites::Sites;
 use orana_tls::TlsIdentity;
-use orana_traffic::{Traffic, TrafficSettings};
 use orana_transport::admission::{Admission, PortKind, is_loopback};
 use orana_transport::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
-use orana_transport::routing::{ApiRouter, RequestCheck};
+use orana_transport::routing::ApiRouter;
 use orana_transport::traffic::HttpTraffic;
 
-use super::bridges::Bridges;
+use super::features::RunningFeatures;
 use super::http_port::HttpPort;
 use super::{console, metrics, status};
 use crate::config::{ServerConfig, TlsMode};
@@ -38,15 +32,8 @@ use crate::scheduled_backup::BackupScheduler;
 
 pub(super) struct Adapters {
     pub(super) connected: ConnectedAdapters,
-    pub(super) operations: Arc<Operations>,
+    pub(super) features: Arc<RunningFeatures>,
     pub(super) access: Arc<AccessControl>,
-    kernel: Arc<Kernel>,
-    pub(super) system: SystemCaller,
-    pub(super) sites: Arc<Sites>,
-    pub(super) traffic: Arc<Traffic>,
-    pub(super) configs: Arc<Configs>,
-    pub(super) deployments: Arc<Deployments>,
-    pub(super) accounts: Arc<Accounts>,
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
@@ -120,48 +107,18 @@ impl Adapters {
         member.set_connection_counter(connected.connection_counter());
 
         let measured = connected.clone();
-        let settings = KernelSettings {
-            directory: config.data.clone(),
-            event_log_bytes: config.event_log_bytes,
-            http_address: client_ports(config, http_ports)
-                .iter()
-                .find(|port| port.protocol == ProtocolKind::Http)
-                .map(|port| port.address),
-        };
-        let (kernel, system) = Kernel::start(catalog.clone(), &access, settings, tasks);
-        let sites = Sites::new(kernel.clone());
-        let settings = TrafficSettings {
-            directory: config.data.join("monitor"),
-            prometheus: config.prometheus.clone(),
-        };
-        let traffic = Traffic::new(kernel.clone(), sites.clone(), settings);
-        let configs = Configs::new(kernel.clone(), traffic.clone());
-        let apply_times = ApplyTimes {
-            dubbo: config.drain_apply_dubbo,
-            other: config.drain_apply_other,
-        };
-        let deployments = Deployments::new(kernel.clone(), sites.clone(), traffic.clone(), apply_times);
-        let accounts = Accounts::new(kernel.clone(), access.clone(), config.data.clone());
-        let operations = Operations::new(
-            kernel.clone(),
-            sites.clone(),
-            traffic.clone(),
-            configs.clone(),
-            deployments.clone(),
-            accounts.clone(),
-            catalog.clone(),
-            access.clone(),
-            operations_config(config, http_ports),
+        let ports = client_ports(config, http_ports);
+        let features = Arc::new(RunningFeatures::start(
+            &catalog,
+            &access,
+            config,
+            ports,
             Box::new(move || measured.report()),
-        );
-        sites.spawn_tasks(&system, tasks);
-        traffic.spawn_tasks(&system, tasks);
-        configs.spawn_tasks(&system, tasks);
-        deployments.spawn_tasks(&system, tasks);
-        operations.spawn_tasks(&system, tasks);
+            tasks,
+        ));
         let instances = InstanceApi::new(
             catalog.clone(),
-            Arc::new(Bridges(operations.clone())),
+            features.clone(),
             CopyTranslators {
                 nacos: orana_protocol_nacos::imported_registration,
                 eureka: orana_protocol_eureka::imported_registration,
@@ -171,16 +128,9 @@ impl Adapters {
         );
         Adapters {
             connected,
-            operations,
+            features,
             access,
             eureka,
-            kernel,
-            system,
-            sites,
-            traffic,
-            configs,
-            deployments,
-            accounts,
             instances,
             catalog,
             exports: Arc::new(FairQueue::new(1)),
@@ -191,7 +141,7 @@ impl Adapters {
 
     /// The routes of the port of a protocol adapter. That of the HTTP API has the paths of Nacos and Eureka, too.
     pub(super) fn routes(&self, port: &HttpPort) -> SiteRoutes {
-        let features: Arc<dyn NacosFeatures> = Arc::new(Bridges(self.operations.clone()));
+        let features: Arc<dyn NacosFeatures> = self.features.clone();
         let router = match port.protocol {
             ProtocolKind::Nacos if !port.has_console => self.connected.nacos.routes(&features),
             ProtocolKind::Eureka => self.eureka.routes(),
@@ -214,19 +164,12 @@ impl Adapters {
     fn api_routes(&self, site: &HttpSite) -> Router {
         let connected = self.connected.clone();
         let read_status: StatusReader = Arc::new(move || status::read(&connected));
-        let check: Arc<dyn RequestCheck> = self.kernel.clone();
         let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
-            .mount(orana_protocol_http::routes(&self.instances, &read_status), None)
-            .mount(self.sites.routes(), Some(&check))
-            .mount(self.traffic.routes(), Some(&check))
-            .mount(self.configs.routes(), Some(&check))
-            .mount(self.deployments.routes(), Some(&check))
-            .mount(self.accounts.routes(), Some(&check))
-            .mount(self.operations.routes(), Some(&check))
-            .finish();
+            .mount(orana_protocol_http::routes(&self.instances, &read_status), None);
+        let api = self.features.mount(api).finish();
 
         let (connected, catalog, access) = (self.connected.clone(), self.catalog.clone(), self.access.clone());
-        let sites = self.sites.clone();
+        let sites = self.features.sites.clone();
         let render_metrics = move || metrics::render(&connected, &catalog, &access, &sites.followed_links());
         orana_protocol_http::probe_routes(self.connected.member.clone(), Arc::new(render_metrics))
             .merge(api.clone())
@@ -360,11 +303,4 @@ fn client_ports(config: &ServerConfig, http_ports: &[HttpPort]) -> Vec<ClientPor
         })
     };
     ProtocolKind::ALL.into_iter().filter_map(port).collect()
-}
-
-fn operations_config(config: &ServerConfig, http_ports: &[HttpPort]) -> OperationsConfig {
-    OperationsConfig {
-        ports: client_ports(config, http_ports),
-        monitor: config.monitor,
-    }
 }

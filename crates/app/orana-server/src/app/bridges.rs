@@ -1,28 +1,21 @@
 //! Implements the traits through which protocol adapters use features. Neither side depends on the other.
 
-use std::sync::Arc;
-
 use axum::response::Response;
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
 use orana_core::BoxFuture;
-use orana_operations::Operations;
 use orana_protocol_http::OperatorTopics;
 use orana_protocol_nacos::NacosFeatures;
 use orana_transport::ApiError;
 
-pub(super) struct Bridges(pub(super) Arc<Operations>);
+use super::features::RunningFeatures;
 
-impl NacosFeatures for Bridges {
+impl NacosFeatures for RunningFeatures {
     fn check_namespace<'a>(&'a self, caller: &'a Caller, namespace: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
-            self.0.kernel.prepare_request(true).await?;
-            Ok(self
-                .0
-                .kernel
-                .check_namespaces(caller, &[namespace.to_owned()], &[])
-                .await?)
+            self.kernel.prepare_request(true).await?;
+            self.kernel.check_namespaces(caller, &[namespace.to_owned()], &[]).await
         })
     }
 
@@ -31,7 +24,7 @@ impl NacosFeatures for Bridges {
         caller: &'a Caller,
         request: ImportConfigs,
     ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
-        Box::pin(async move { Ok(self.0.configs.import_configs(caller, request).await?) })
+        Box::pin(self.configs.import_configs(caller, request))
     }
 
     fn clone_configs<'a>(
@@ -39,7 +32,7 @@ impl NacosFeatures for Bridges {
         caller: &'a Caller,
         request: CloneConfigs,
     ) -> BoxFuture<'a, Result<TransferPlan, ApiError>> {
-        Box::pin(async move { Ok(self.0.configs.clone_configs(caller, request).await?) })
+        Box::pin(self.configs.clone_configs(caller, request))
     }
 
     fn prometheus_targets<'a>(
@@ -50,7 +43,6 @@ impl NacosFeatures for Bridges {
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
         Box::pin(async move {
             Ok(self
-                .0
                 .traffic
                 .nacos_prometheus_targets(caller, namespace, service)
                 .await?)
@@ -58,12 +50,12 @@ impl NacosFeatures for Bridges {
     }
 }
 
-impl OperatorTopics for Bridges {
+impl OperatorTopics for RunningFeatures {
     fn includes(&self, topic: &str) -> bool {
         orana_operations::is_operator_topic(topic)
     }
 
     fn stream(&self, caller: Caller, topics: &str, last_id: Option<i64>) -> Result<Response, ApiError> {
-        orana_operations::stream_topics(&self.0, caller, topics, last_id)
+        self.diagnostics.stream_topics(caller, topics, last_id)
     }
 }

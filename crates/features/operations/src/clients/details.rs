@@ -20,7 +20,7 @@ use super::near_match::TYPO_SEARCH_TIME;
 use super::siblings::{ProcessProfile, differences};
 use super::subjects;
 use super::survey::ClientSurvey;
-use crate::Operations;
+use crate::Diagnostics;
 use crate::inventory::problems::complete_problems;
 
 const MAX_COMPARED_SIBLINGS: usize = 100;
@@ -152,13 +152,13 @@ impl ClientSurvey {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Shows the process of a client with what it registers, subscribes to and owns.
     pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> ApiResult<ClientDetails> {
         let pages = self.kernel.pages(&request);
         let survey = self.survey(caller).await?;
         let caller = caller.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let position = match survey.processes_named(&request.id)[..] {
                 [position] => position,
                 [] => return Err(unknown_client(&request.id)),
@@ -171,12 +171,13 @@ impl Operations {
                     )));
                 }
             };
-            let (records, now) = (operations.kernel.records(&caller), wall_time());
-            let state = operations.member.clone_state();
+            let (records, now) = (this.kernel.records(&caller), wall_time());
             let words = SearchWords::new(request.q.as_deref());
             let mut uses = survey.uses(position, |row| words.occur_in(&row.name));
             for client in survey.connections(position) {
-                let owned = client.lease.map(|lease| subjects::owned_nodes(&state, lease, &caller));
+                let owned = client
+                    .lease
+                    .map(|lease| subjects::owned_nodes(&records, lease, &caller));
                 let owned = owned.into_iter().flatten().filter(|row| words.occur_in(&row.name));
                 uses.extend(owned.map(|row| ClientUse {
                     connection: client.id(),
@@ -216,7 +217,7 @@ impl Operations {
                 may_be_several: survey.may_be_several(position),
                 siblings: siblings.len(),
                 differences: differences(&survey.profile(position), &profiles),
-                problems: complete_problems(survey.problems(Some(position), now), &state, now),
+                problems: complete_problems(survey.problems(Some(position), now), &records, now),
                 rejections: rejections
                     .iter()
                     .map(|entry| describe_change_row(&records, entry))

@@ -19,7 +19,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::details::unknown_client;
 use super::near_match::{NameIndex, RequestedName, TYPO_SEARCH_TIME};
 use super::survey::{ClientSurvey, add_configs, may_have_moved};
-use crate::Operations;
+use crate::Diagnostics;
 
 const MAX_REQUESTS: usize = 50;
 const MAX_NAME_BYTES: usize = 1_024;
@@ -115,7 +115,7 @@ fn requests_for(survey: &ClientSurvey, processes: &[usize], name: &str) -> Vec<N
     requests
 }
 
-impl Operations {
+impl Diagnostics {
     /// Explains what clients get when they ask for a service or a config.
     pub async fn explain_name(self: &Arc<Self>, caller: &Caller, request: ExplainName) -> ApiResult<NameExplanation> {
         if request.name.is_empty() || request.name.len() > MAX_NAME_BYTES {

@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{ConfigId, Service, ServiceId, SubscriptionTarget, View};
+use orana_catalog::{ConfigId, Records, Service, ServiceId, SubscriptionTarget, View};
 use orana_core::registry::tree;
 use orana_core::{Category, ServiceKey, percent};
 use orana_kernel::masking::sees_config_secrets;
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{LeaseId, ServiceDirectory, State, is_registration_node, path};
+use orana_state::{LeaseId, ServiceDirectory, is_registration_node, path};
 
 use super::clusters::ServingClusters;
 use super::near_match::RequestedName;
@@ -104,7 +104,8 @@ pub(super) fn service_use(kind: UseKind, id: &ServiceId) -> ClientUse {
 }
 
 /// The ephemeral nodes of a lease that are no registrations.
-pub(super) fn owned_nodes(state: &State, lease: LeaseId, caller: &Caller) -> Vec<ClientUse> {
+pub(super) fn owned_nodes(records: &Records, lease: LeaseId, caller: &Caller) -> Vec<ClientUse> {
+    let state = permissions::tree_of(records);
     let rows = state.owned_paths(lease).filter_map(|owned| {
         let node = state.node(&owned)?;
         if is_registration_node(path::parent(&owned), &node.name(), node.data().unwrap_or_default()) {
@@ -261,11 +262,7 @@ impl<'s> SubjectResolver<'s> {
             is_settled = changes.max().map(|zxid| zxid.0) <= self.settled_revision;
             // During a canary release, listeners hold different versions.
             if config.canary.is_empty() {
-                let state = self.view.state();
-                row.version = state
-                    .versions(&id.history_path(state))
-                    .next()
-                    .map(|newest| newest.number);
+                row.version = self.view.latest_version(id);
             }
         }
         Some(ResolvedSubject {
@@ -284,10 +281,13 @@ impl<'s> SubjectResolver<'s> {
         if let Some(id) = permissions::config_at(path) {
             return Vec::from_iter(self.config(&id));
         }
-        let shown = permissions::shown_path(self.view.state(), path, self.caller);
+        let shown = permissions::shown_path(permissions::tree_of(self.view.records()), path, self.caller);
         Vec::from_iter(shown.map(|shown| {
             let row = ClientUse {
-                state: self.view.state().node(path).is_none().then_some(UseState::Missing),
+                state: permissions::tree_of(self.view.records())
+                    .node(path)
+                    .is_none()
+                    .then_some(UseState::Missing),
                 ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
             };
             ResolvedSubject::new(row, 0)

@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 
 use orana_access::Caller;
 use orana_api::diagnosis::NearMatch;
-use orana_catalog::{ClientScope, ConfigId, Instance, Namespace, ServiceId, View};
+use orana_catalog::{ClientScope, Instance, Namespace, Records, ServiceId, View};
 use orana_core::Timestamp;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_kernel::reuse::reuse_time;
 use orana_kernel::{SystemCaller, wait_for_turn};
 use orana_member::panic_policy::Mutex;
-use orana_state::State;
 use orana_transport::ApiResult;
 
 use super::near_match::{NameIndex, NamePart, RequestedName, SimilarName, TYPO_SEARCH_TIME};
@@ -24,7 +23,7 @@ use super::processes::{ClientProcess, join_connections};
 use super::subjects::is_read_by_dubbo;
 use super::table::{ClientTable, KnownClient};
 use super::unresolved::{Mistake, ProcessRequests, find_mistakes};
-use crate::Operations;
+use crate::Diagnostics;
 
 const CLOCK_INTERVAL: Duration = Duration::from_millis(500);
 /// A client that lacks a change for this long is stale. Eureka clients poll every 30 seconds.
@@ -170,10 +169,10 @@ impl ClientSurvey {
     }
 
     /// Lets the accounts of the requesting processes take turns, because only the first names are searched.
-    fn in_turns<'n>(&self, requests: Vec<(&'n RequestedName, usize)>, state: &State) -> Vec<&'n RequestedName> {
+    fn in_turns<'n>(&self, requests: Vec<(&'n RequestedName, usize)>, records: &Records) -> Vec<&'n RequestedName> {
         let turns = take_turns(requests, |(name, process)| {
             let leases = self.connections(*process).filter_map(|client| client.lease);
-            Charge::one(state.account_of_leases(leases), name.namespace())
+            Charge::one(records.account_of_leases(leases), name.namespace())
         });
         turns.into_iter().map(|(name, _)| name).collect()
     }
@@ -213,8 +212,8 @@ fn awaited_services(requests: &[ProcessRequests], view: &View) -> BTreeMap<Reque
 }
 
 pub(super) fn add_configs(index: &mut NameIndex, view: &View) {
-    for id in ConfigId::all(view.state(), None) {
-        if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() && view.shows_config(&id) {
+    for id in view.all_config_ids() {
+        if !is_read_by_dubbo(&id) && !id.may_be_metadata_document() {
             index.add(RequestedName::Config(id));
         }
     }
@@ -244,7 +243,7 @@ pub(super) fn may_have_moved(view: &View, similar: &RequestedName, left_at: Time
     providers.all(|provider: &Instance| provider.primary().started_at + DEPLOYMENT_TIME >= left_at)
 }
 
-impl Operations {
+impl Diagnostics {
     /// Notes when each revision was reached, to tell how long a client has been behind.
     pub(crate) async fn run_revision_clock(self: Arc<Self>, system: SystemCaller) {
         loop {
@@ -259,7 +258,7 @@ impl Operations {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
         }
-        let permit = wait_for_turn(&self.limits.surveys, caller).await?;
+        let permit = wait_for_turn(&self.survey_builds, caller).await?;
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
         }
@@ -268,7 +267,7 @@ impl Operations {
         let (mut survey, view, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
 
         let requested = Vec::from_iter(survey.mistakes.iter().map(|one| (&one.requested, one.process)));
-        let requested = survey.in_turns(requested, &self.member.clone_state());
+        let requested = survey.in_turns(requested, view.records());
         let departures = self.last_departures(caller, requested.into_iter()).await;
         for mistake in &survey.mistakes {
             let left_at = departures.get(&mistake.requested);
@@ -285,7 +284,7 @@ impl Operations {
                 .iter()
                 .filter_map(|(name, all)| Some((name, *all.first()?))),
         );
-        let awaited = survey.in_turns(awaited, &self.member.clone_state());
+        let awaited = survey.in_turns(awaited, view.records());
         survey.departures = self.last_departures(caller, awaited.into_iter()).await;
 
         let survey = Arc::new(survey);

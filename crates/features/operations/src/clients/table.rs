@@ -361,7 +361,7 @@ impl TableBuilder {
                 protocol,
                 host,
                 port: 0,
-                account: view.state().lease_account(lease),
+                account: view.records().lease_account(lease),
             },
             kind,
         ))

@@ -22,7 +22,7 @@ use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
 
 use super::{describe, is_crash};
-use crate::Operations;
+use crate::Diagnostics;
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
 const TROUBLE_EVENTS: [InstanceEvent; 6] = [
@@ -160,7 +160,7 @@ fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the newest events of all types.
     pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> ApiResult<Timeline> {
         let pages = self.kernel.pages(&request);
@@ -171,7 +171,7 @@ impl Operations {
         let text = request.q.unwrap_or_default();
         let (wanted_type, only_problems) = (request.event_type, request.problems);
         let has_type = move |event_type| wanted_type.is_none_or(|wanted| wanted == event_type);
-        let permit = wait_for_turn(&self.limits.audit_reads, caller).await?;
+        let permit = wait_for_turn(&self.timeline_reads, caller).await?;
 
         let mut events = Vec::new();
         if has_type(EventType::Instance) || has_type(EventType::Drain) {

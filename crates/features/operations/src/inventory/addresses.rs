@@ -10,9 +10,9 @@ use orana_member::wall_time;
 use orana_transport::ApiResult;
 
 use super::processes::describe_process;
-use crate::Operations;
+use crate::Diagnostics;
 
-impl Operations {
+impl Diagnostics {
     /// Shows all registrations of a host or a process, and its drains.
     pub async fn get_address(self: &Arc<Self>, caller: &Caller, request: GetAddress) -> ApiResult<AddressDetails> {
         let address = parse_address("host", &request.host)?;
@@ -25,9 +25,10 @@ impl Operations {
                 && words.occur_in(&service.id.to_string())
         });
         let standings = self
-            .shared_health(&self.traffic.rule_index(&view).await?, services)
+            .shared_health(&self.features.traffic.rule_index(&view).await?, services)
             .await?;
         let drains = self
+            .features
             .deployments
             .drains_at(caller, &view, &address, request.namespace.as_deref())
             .await?;

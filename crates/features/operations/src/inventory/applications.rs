@@ -21,7 +21,7 @@ use orana_transport::{ApiError, ApiResult};
 
 use super::processes::describe_process;
 use super::service_health::ServiceHealth;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// An application in one namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -185,7 +185,7 @@ fn neighbors(standings: &[Arc<ServiceHealth>], name: &str, own_side: Side, rates
     neighbors
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the applications of each namespace.
     pub async fn list_applications(
         self: &Arc<Self>,
@@ -193,14 +193,14 @@ impl Operations {
         request: ListApplications,
     ) -> ApiResult<ApplicationList> {
         let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_deref());
-        let rates = CallRates::read(&self.traffic, GroupBy::Application).await;
-        self.blocking(move |operations| {
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Application).await;
+        self.blocking(move |this| {
             let words = SearchWords::new(request.q.as_deref());
             let mut found = Vec::from_iter(summarize(&services));
             found.retain(|(key, summary)| {
                 words.occur_in(key.name) || summary.releases.iter().any(|release| words.occur_in(release))
             });
-            let selected = operations
+            let selected = this
                 .kernel
                 .pages(&request)
                 .describing(&found, |(key, summary)| Application {
@@ -230,9 +230,9 @@ impl Operations {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
-        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
         let caller = caller.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let name = request.name.as_str();
             let services = standings.iter().map(|service_health| &service_health.service);
             let readable = services.clone().filter(|service| may_read_details(service, &caller));
@@ -253,21 +253,20 @@ impl Operations {
                 (*namespace, instance.address.to_string(), instance.process_id())
             });
             let now = wall_time();
-            let selected =
-                operations
-                    .kernel
-                    .pages(&request)
-                    .describing(&processes, |(namespace, side, instance)| {
-                        let mut of_namespace = standings
-                            .iter()
-                            .filter(|service_health| *service_health.service.id.namespace == **namespace);
-                        let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
-                        ApplicationInstance {
-                            process: describe_process(instance, *side, rule, now),
-                            namespace: (*namespace).to_owned(),
-                            calls: rates.of(&instance.address.to_string()),
-                        }
-                    })?;
+            let selected = this
+                .kernel
+                .pages(&request)
+                .describing(&processes, |(namespace, side, instance)| {
+                    let mut of_namespace = standings
+                        .iter()
+                        .filter(|service_health| *service_health.service.id.namespace == **namespace);
+                    let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
+                    ApplicationInstance {
+                        process: describe_process(instance, *side, rule, now),
+                        namespace: (*namespace).to_owned(),
+                        calls: rates.of(&instance.address.to_string()),
+                    }
+                })?;
 
             let ids = |is_wanted: &dyn Fn(&ServiceHealth) -> bool| {
                 let wanted = standings.iter().filter(|service_health| is_wanted(service_health));
@@ -297,7 +296,7 @@ impl Operations {
         let standings = self
             .standings_of_application(caller, &request.name, request.namespace.as_deref())
             .await?;
-        let rates = CallRates::read(&self.traffic, GroupBy::CallerAndService).await;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::CallerAndService).await;
         Ok(ApplicationGraph {
             callers: neighbors(&standings, &request.name, Side::Provider, &rates),
             called: neighbors(&standings, &request.name, Side::Consumer, &rates),
@@ -314,7 +313,7 @@ impl Operations {
         namespace: Option<&str>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let view = self.kernel.view(caller).await?;
-        let book = self.traffic.rule_index(&view).await?;
+        let book = self.features.traffic.rule_index(&view).await?;
         let services = self.services_around(&view, name, namespace).await;
         let mut standings = self.shared_health(&book, services).await?;
         standings.retain(|service_health| service_health.involves(name));

@@ -19,7 +19,7 @@ use orana_transport::ApiResult;
 use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// The health of further services is computed for each request.
 const MAX_ENTRIES: usize = 100_000;
@@ -93,7 +93,7 @@ impl HealthCache {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// The health of these services, in their order. It reflects every write, but in a large registry its
     /// subscribers can be a few seconds old.
     pub(super) async fn shared_health(
@@ -106,7 +106,7 @@ impl Operations {
         let find = || {
             let book = book.clone();
             let services = services.clone();
-            self.blocking(move |operations| Ok(operations.health.find(&book, &services, now)))
+            self.blocking(move |this| Ok(this.health.find(&book, &services, now)))
         };
         let mut found = find().await?;
         let mut _permit = None;

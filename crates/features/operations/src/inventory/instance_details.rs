@@ -18,7 +18,7 @@ use orana_transport::ApiResult;
 
 use super::parse_address;
 use super::processes::{describe_process, parameters};
-use crate::Operations;
+use crate::Diagnostics;
 
 /// The status of an instance with its setting, but without drains and rules.
 struct OwnStatus {
@@ -141,10 +141,10 @@ fn fewest_replacements<'i>(service: &Service, provider: &Instance, others: &[&'i
     replacements.min_by_key(Vec::len).unwrap_or_default()
 }
 
-impl Operations {
+impl Diagnostics {
     /// Adds a persistent instance.
     pub async fn add_instance(self: &Arc<Self>, caller: &Caller, request: AddInstance) -> ApiResult<InstanceDetails> {
-        let added = self.deployments.register_instance(caller, request).await?;
+        let added = self.features.deployments.register_instance(caller, request).await?;
         self.get_instance(caller, added).await
     }
 
@@ -157,6 +157,7 @@ impl Operations {
         let provider = provider_at(&service, &address)?;
         let service_health = self.service_health(&view, service.clone()).await?;
         let drains = self
+            .features
             .deployments
             .drains_at(caller, &view, &address, Some(&*service.id.namespace))
             .await?;

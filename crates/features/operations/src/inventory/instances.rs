@@ -26,7 +26,7 @@ use orana_transport::{ApiError, ApiResult};
 use super::parse_address;
 use super::processes::{describe_consumer, describe_process, parameters};
 use super::service_health::ServiceHealth;
-use crate::Operations;
+use crate::Diagnostics;
 
 const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.
@@ -67,7 +67,7 @@ fn compare(addresses: Vec<String>, sides: &[BTreeMap<String, String>]) -> Compar
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the providers of a service. Those that are not serving come first.
     pub async fn list_instances(
         self: &Arc<Self>,
@@ -77,9 +77,9 @@ impl Operations {
         let service_health = self
             .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
-        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
         let caller = caller.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let words = SearchWords::new(request.q.as_deref());
             let mut providers: Vec<&Instance> = service_health.service.providers().collect();
             providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
@@ -88,7 +88,7 @@ impl Operations {
                 (is_serving, provider.address.host.len(), provider.address.to_string())
             });
             let now = wall_time();
-            let selected = operations.kernel.pages(&request).describing(&providers, |provider| {
+            let selected = this.kernel.pages(&request).describing(&providers, |provider| {
                 let rule = service_health.disabling_rule(provider);
                 describe(&service_health.service, provider, rule, &caller, &rates, now)
             })?;
@@ -164,9 +164,10 @@ impl Operations {
     ) -> ApiResult<ServiceInstance> {
         let address = parse_address("address", &request.address)?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group).for_change();
-        let OverriddenInstance { service, provider } = self.deployments.override_instance(caller, &request).await?;
+        let OverriddenInstance { service, provider } =
+            self.features.deployments.override_instance(caller, &request).await?;
 
-        let rates = CallRates::read(&self.traffic, GroupBy::Host).await;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
         let view = self.kernel.view(caller).await?;
         if let Ok(current) = find_service(&view, caller, wanted) {
             let health = self.service_health(&view, current).await?;

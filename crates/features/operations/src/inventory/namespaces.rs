@@ -23,7 +23,7 @@ use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::content_md5;
 
 use super::applications::summarize;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// The visible namespaces with the counts of their instances and configs.
 fn count_contents(view: &View, caller: &Caller) -> ApiResult<Vec<api::Namespace>> {
@@ -54,7 +54,7 @@ pub(super) fn stray_namespace_problems(view: &View, caller: &Caller) -> ApiResul
     Ok(problems)
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists the namespaces.
     pub async fn list_namespaces(
         self: &Arc<Self>,

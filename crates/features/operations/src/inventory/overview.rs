@@ -14,21 +14,21 @@ use orana_transport::ApiResult;
 
 use super::applications::summarize;
 use super::trends::RegistrySample;
-use crate::Operations;
+use crate::Diagnostics;
 
 const LATEST_CHANGES: usize = 6;
 
-impl Operations {
+impl Diagnostics {
     /// Shows totals, and the problems that need an operator.
     pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> ApiResult<Overview> {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
         let caller = caller.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let records = report.view.records();
             let is_readable = |namespace: &&str| !caller.is_guest() && caller.sees_all_below(namespace, "/");
             let trend = request.namespace.as_deref().filter(is_readable).map(|namespace| {
                 let current = RegistrySample::new(&report, wall_time());
-                operations.trends.of_namespace(namespace, &current)
+                this.trends.of_namespace(namespace, &current)
             });
             let latest = AuditQuery {
                 namespace: request.namespace,
@@ -43,7 +43,7 @@ impl Operations {
             });
             let services = Vec::from_iter(report.services.iter().map(|health| health.service.clone()));
             let applications = summarize(&services);
-            let ports = operations.config.ports.iter();
+            let ports = this.settings.ports.iter();
             Ok(Overview {
                 revision: report.view.revision,
                 trend: trend.unwrap_or_default(),

@@ -8,7 +8,7 @@ use orana_api::configs::RuleState;
 use orana_api::events::EventEntry;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
-use orana_catalog::View;
+use orana_catalog::{Records, View};
 use orana_configs::{find_rules, open_canary_releases, stopped_rollouts};
 use orana_core::Timestamp;
 use orana_deployments::visible_drains;
@@ -18,7 +18,7 @@ use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
 use orana_kernel::fair_share::{Charge, truncate_each, truncate_fairly};
 use orana_kernel::lookup::{may_read_details, services_in};
 use orana_member::wall_time;
-use orana_state::{AccountId, InstanceEvent, State};
+use orana_state::{AccountId, InstanceEvent};
 use orana_transport::ApiResult;
 
 use super::namespaces::stray_namespace_problems;
@@ -28,7 +28,7 @@ use super::problems::{
 };
 use super::service_health::ServiceHealth;
 use crate::clients::ClientSurvey;
-use crate::{Operations, events};
+use crate::{Diagnostics, events};
 
 /// The events after which an instance is not serving.
 const DEPARTURES: [InstanceEvent; 8] = [
@@ -137,9 +137,9 @@ fn hide_protected_causes(problems: &mut [OpenProblem], services: &[Arc<ServiceHe
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Shows the unused services whose last instance has crashed as down, so that lists agree with the problems.
-    pub(super) async fn mark_crashed(&self, caller: &Caller, state: &State, services: &mut [Arc<ServiceHealth>]) {
+    pub(super) async fn mark_crashed(&self, caller: &Caller, records: &Records, services: &mut [Arc<ServiceHealth>]) {
         let unused = services.iter().filter(|health| health.state == ServiceState::Unused);
         let names = BTreeSet::from_iter(unused.map(|health| health.service.id.interface().to_owned()));
         if names.is_empty() {
@@ -158,7 +158,7 @@ impl Operations {
             services,
             ..ProblemSources::default()
         };
-        let crashed = crashed_service_ids(&sources, state);
+        let crashed = crashed_service_ids(&sources, records);
         for health in services {
             if health.state == ServiceState::Unused && crashed.contains(&health.service.id.to_string()) {
                 Arc::make_mut(health).state = ServiceState::NoProvider;
@@ -173,7 +173,7 @@ impl Operations {
         namespace: Option<String>,
     ) -> ApiResult<ProblemReport> {
         let view = self.kernel.view(caller).await?;
-        let book = self.traffic.rule_index(&view).await?;
+        let book = self.features.traffic.rule_index(&view).await?;
         let now = wall_time();
         let departures = EventQuery {
             namespace: namespace.clone(),
@@ -198,7 +198,7 @@ impl Operations {
             self.kernel.search_events(caller, losses),
             Box::pin(self.kernel.search_events(caller, expiries)),
             self.server_problems(caller),
-            self.traffic.error_jumps(caller, namespace.as_deref()),
+            self.features.traffic.error_jumps(caller, namespace.as_deref()),
         );
         let services = services?;
         let member_events = if losses.is_empty() {
@@ -215,7 +215,7 @@ impl Operations {
         };
         let caller = caller.clone();
         self.blocking(move |_| {
-            let state = view.state();
+            let records = view.records();
             let namespace = namespace.as_deref();
             let (drains, corrupt_drains) = visible_drains(view.records(), namespace);
             let mut rules = find_rules(&book, &view, namespace, |_| true);
@@ -260,15 +260,15 @@ impl Operations {
             };
             let departed = [&losses, &expiries, &departures].into_iter().flatten();
             let clients = survey.as_ref().map_or(&[][..], |survey| &survey.table.clients);
-            sources.accounts = ProblemAccounts::new(&sources, departed, clients, state);
+            sources.accounts = ProblemAccounts::new(&sources, departed, clients, records);
             if caller.sees_everything() {
                 sources.corrupt = [book.corrupt(), &corrupt_drains].concat();
             }
             let (mut found, omitted) = find_problems(&sources);
             hide_protected_causes(&mut found, &services, &caller);
-            let all = complete_problems(found, state, now);
+            let all = complete_problems(found, records, now);
             let (muted, separate): (Vec<_>, Vec<_>) = all.into_iter().partition(|problem| problem.mute.is_some());
-            let open = complete_problems(join_losses(separate.clone(), &sources), state, now);
+            let open = complete_problems(join_losses(separate.clone(), &sources), records, now);
             Ok(ProblemReport {
                 open,
                 separate,
@@ -322,9 +322,8 @@ impl Operations {
     /// The state of the services that the caller may see, and its problems.
     pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> ApiResult<ServiceMetrics> {
         let report = self.problem_report(caller, None).await?;
-        self.blocking(move |operations| {
+        self.blocking(move |_| {
             use OpenProblemKind::{Blocked, NoProvider, NoneServing};
-            let state = operations.member.clone_state();
             let down = report.separate.iter();
             let down = down.filter(|problem| matches!(problem.kind, NoProvider | NoneServing | Blocked));
             let mut down = BTreeMap::from_iter(down.map(|problem| (problem.subject.as_str(), problem)));
@@ -339,7 +338,7 @@ impl Operations {
                     serving: health.serving,
                     consumers: health.consumers,
                     is_down: down.remove(id.to_string().as_str()).is_some(),
-                    account: provider_account(health, &state)
+                    account: provider_account(health, report.view.records())
                         .or_else(|| report.accounts.of_subject(&id.namespace, &id.to_string())),
                 });
             }

@@ -19,11 +19,11 @@ use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::services::ServiceState;
 use orana_api::timeline::MemberEvent;
 use orana_api::{Message, Side, message};
-use orana_catalog::{CorruptRecord, DisabledCause, Health, Instance, Service, ServiceId, UnhealthyCause};
+use orana_catalog::{CorruptRecord, DisabledCause, Health, Instance, Records, Service, ServiceId, UnhealthyCause};
 use orana_core::Timestamp;
 use orana_kernel::fair_share::truncate_each;
+use orana_state::Address;
 use orana_state::audit::AuditEntry;
-use orana_state::{Address, State};
 use orana_traffic::ErrorJump;
 use ring::digest;
 
@@ -143,7 +143,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<OpenProblem>, 
 }
 
 /// Gives each problem its ID, its summary and its mute.
-pub(crate) fn complete_problems(mut problems: Vec<OpenProblem>, state: &State, now: Timestamp) -> Vec<OpenProblem> {
+pub(crate) fn complete_problems(mut problems: Vec<OpenProblem>, records: &Records, now: Timestamp) -> Vec<OpenProblem> {
     for problem in &mut problems {
         // A crashed instance first stops serving and is then removed. That is one outage, with one mute and one recovery.
         let kind = match problem.kind {
@@ -162,7 +162,7 @@ pub(crate) fn complete_problems(mut problems: Vec<OpenProblem>, state: &State, n
         identity.extend(problem.namespaces.iter().cloned());
         problem.id = short_hash(&identity);
         problem.summary = summarize(problem);
-        problem.mute = mutes::find_mute(state, problem, now);
+        problem.mute = mutes::find_mute(records, problem, now);
     }
     problems
 }
@@ -238,8 +238,12 @@ fn of_crashed_services(sources: &ProblemSources<'_>, crashes: &Crashes<'_>) -> V
 }
 
 /// The IDs of the services without consumers whose last instance has crashed, except for retired ones.
-pub(super) fn crashed_service_ids(sources: &ProblemSources<'_>, state: &State) -> BTreeSet<String> {
-    let crashed = complete_problems(of_crashed_services(sources, &Crashes::new(sources)), state, sources.now);
+pub(super) fn crashed_service_ids(sources: &ProblemSources<'_>, records: &Records) -> BTreeSet<String> {
+    let crashed = complete_problems(
+        of_crashed_services(sources, &Crashes::new(sources)),
+        records,
+        sources.now,
+    );
     let is_retired = |problem: &OpenProblem| problem.mute.as_ref().is_some_and(|mute| mute.until.is_none());
     let down = crashed.into_iter().filter(|problem| !is_retired(problem));
     down.map(|problem| problem.subject).collect()

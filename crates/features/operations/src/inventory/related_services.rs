@@ -7,7 +7,7 @@ use std::sync::Arc;
 use orana_catalog::{ClientScope, Service, SubscriptionTarget, View};
 use orana_core::registry::tree;
 
-use crate::Operations;
+use crate::Diagnostics;
 
 /// The services behind a subscription.
 fn subscribed_services(view: &View, subject: &SubscriptionTarget) -> Vec<Arc<Service>> {
@@ -30,7 +30,7 @@ fn distinct(mut services: Vec<Arc<Service>>, namespace: Option<&str>) -> Vec<Arc
     services
 }
 
-impl Operations {
+impl Diagnostics {
     /// The services that one of these applications may call. Their health tells which ones it does call.
     pub(super) async fn possible_callees(
         &self,
@@ -44,8 +44,7 @@ impl Operations {
             services.extend(called.cloned());
         }
         let members = self
-            .catalog
-            .clients(ClientScope::Applications(applications.clone()))
+            .client_reports(ClientScope::Applications(applications.clone()))
             .await;
         for report in members.into_iter().filter_map(|member| member.report) {
             for subject in &report.subjects {
@@ -55,7 +54,7 @@ impl Operations {
         distinct(services, namespace)
     }
 
-    /// The services that an application provides, and its [`Operations::possible_callees`].
+    /// The services that an application provides, and its [`Diagnostics::possible_callees`].
     pub(super) async fn services_around(
         &self,
         view: &View,

@@ -20,7 +20,7 @@ use orana_traffic::methods_of;
 use orana_transport::{ApiError, ApiResult};
 
 use super::parse_address;
-use crate::{Operations, events};
+use crate::{Diagnostics, events};
 
 const MAX_HITS: usize = 10;
 const MAX_SERVICE_HITS: usize = 20;
@@ -146,7 +146,7 @@ fn rule_hit(id: &ConfigId) -> SearchHit {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Finds addresses, applications, services, methods, instances and configurations.
     pub async fn search(self: &Arc<Self>, caller: &Caller, request: Search) -> ApiResult<SearchResult> {
         let text = request.q.trim().to_owned();
@@ -166,9 +166,9 @@ impl Operations {
         let found: Vec<&Arc<Service>> = services.iter().filter(|service| has_words(service, &words)).collect();
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
-        let book = self.traffic.rule_index(&view).await?;
+        let book = self.features.traffic.rule_index(&view).await?;
         let mut first = self.shared_health(&book, first).await?;
-        self.mark_crashed(caller, view.state(), &mut first).await;
+        self.mark_crashed(caller, view.records(), &mut first).await;
         for service_health in first {
             let id = &service_health.service.id;
             hits.push(SearchHit {
@@ -247,7 +247,7 @@ impl Operations {
             size: Some(MAX_HITS as u32),
             ..ListConfigs::default()
         };
-        let configs = self.configs.list_configs(caller, query).await?.configs;
+        let configs = self.features.configs.list_configs(caller, query).await?.configs;
         let hits = configs.into_iter().map(|config| SearchHit {
             namespace: Some(config.name.namespace),
             group: Some(config.name.group),

@@ -1,7 +1,7 @@
 //! The state of a service is what its consumers get. This file adds subscribers and the effect of rules to a
 //! service of the catalog. All lists and pages take their numbers from here.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,6 @@ use orana_kernel::Blocking;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
-use orana_state::ServiceDirectory;
 use orana_traffic::{
     DRY_RUN_TIME, RuleEvaluation, RuleIndex, RuleRevisions, ServiceClauses, cautions, describe_consumer_name, dry_run,
     subscriber_name, unresponsive_consumers,
@@ -21,7 +20,7 @@ use orana_traffic::{
 use orana_transport::{ApiError, ApiResult};
 
 use super::problems::why_none_serves;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// The time for the consumers of one service. Those that are not tried count as not blocked.
 const EVALUATION_TIME: Duration = Duration::from_secs(1);
@@ -269,7 +268,7 @@ impl EvaluationCache {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Asks all members for the subscribers of these services, applies the rules, and shares the results.
     pub(super) async fn compute_health(
         self: &Arc<Self>,
@@ -281,9 +280,17 @@ impl Operations {
         }
         let read_at = Instant::now();
         // The versions of an interface share their directory.
-        let directories: BTreeSet<&ServiceDirectory> = services.iter().map(|service| service.id.directory()).collect();
-        let directories: Vec<ServiceDirectory> = directories.into_iter().cloned().collect();
-        let report = self.catalog.subscribers(&directories, 0).await;
+        // The versions and groups of a Dubbo interface share one directory, which is queried once.
+        let by_directory = BTreeMap::from_iter(
+            services
+                .iter()
+                .map(|service| (service.id.directory(), service.as_ref())),
+        );
+        let directories = Vec::from_iter(by_directory.keys().map(|directory| (*directory).clone()));
+        let report = self
+            .kernel
+            .subscribers(Vec::from_iter(by_directory.into_values()), 0)
+            .await;
         let deadline = Instant::now() + DRY_RUN_TIME;
         let mut evaluated = Vec::with_capacity(services.len());
         for service in services {
@@ -299,13 +306,13 @@ impl Operations {
             evaluated.push((service, subscribers, evaluation, is_final));
         }
         let book = book.clone();
-        self.blocking(move |operations| {
+        self.blocking(move |this| {
             let mut computed = Vec::with_capacity(evaluated.len());
             for (service, subscribers, evaluation, is_final) in evaluated {
                 let rule_keys = book.keys_for(&service);
                 let health = Arc::new(ServiceHealth::new(service, subscribers, rule_keys, evaluation));
                 if is_final || book.revisions_for(&health.service).is_none() {
-                    operations.health.insert(&book, &health, read_at);
+                    this.health.insert(&book, &health, read_at);
                 }
                 computed.push(health);
             }
@@ -314,13 +321,13 @@ impl Operations {
         .await
     }
 
-    /// [`Operations::shared_health`] of one service.
+    /// [`Diagnostics::shared_health`] of one service.
     pub(super) async fn service_health(
         self: &Arc<Self>,
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.traffic.rule_index(view).await?;
+        let book = self.features.traffic.rule_index(view).await?;
         only_health(self.shared_health(&book, vec![service]).await?)
     }
 
@@ -330,7 +337,7 @@ impl Operations {
         view: &View,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<(bool, Vec<Message>)>> {
-        let book = self.traffic.rule_index(view).await?;
+        let book = self.features.traffic.rule_index(view).await?;
         let describe = |health: &Arc<ServiceHealth>| {
             let (id, total) = (&health.service.id, health.service.provider_count());
             let reason = match health.blocked_by() {
@@ -369,7 +376,7 @@ impl Operations {
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
-        let book = self.traffic.rule_index(view).await?;
+        let book = self.features.traffic.rule_index(view).await?;
         only_health(self.compute_health(&book, vec![service]).await?)
     }
 }

@@ -9,8 +9,8 @@ use orana_api::services::{
     self as api, GetService, IgnoredEntry, ListServices, OtherService, RemoveService, ServiceDetails, ServiceFilter,
     ServiceList, ServiceState,
 };
-use orana_api::{MAX_PAGE_SIZE, ProblemCode, Protocol, Written};
-use orana_catalog::{CatalogError, Health, Instance, Service, ServiceKind, View};
+use orana_api::{MAX_PAGE_SIZE, Protocol, Written};
+use orana_catalog::{Health, Instance, Service, ServiceKind, View};
 use orana_core::{ServiceKey, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::events::EventQuery;
@@ -19,13 +19,13 @@ use orana_kernel::paging::SortKey;
 use orana_kernel::search_words::SearchWords;
 use orana_state::InstanceEvent;
 use orana_traffic::{CallRates, GroupBy, methods_of};
-use orana_transport::{ApiError, ApiResult, shorten};
+use orana_transport::{ApiResult, shorten};
 
 use super::problems::provider_ids;
 use super::processes::describe_protocol;
 use super::service_health::ServiceHealth;
 use super::urgency::{Urgency, calls_fail, calls_of, totals};
-use crate::{Operations, events};
+use crate::{Diagnostics, events};
 
 /// `orana services` fetches all services at once.
 const MAX_SERVICES_OF_PAGE: u32 = 100 * MAX_PAGE_SIZE;
@@ -168,7 +168,7 @@ fn retain_wanted(standings: &mut Vec<Arc<ServiceHealth>>, view: &View, request: 
     });
 }
 
-impl Operations {
+impl Diagnostics {
     /// Lists services with their numbers.
     pub async fn list_services(self: &Arc<Self>, caller: &Caller, request: ListServices) -> ApiResult<ServiceList> {
         let view = self.kernel.view(caller).await?;
@@ -198,15 +198,15 @@ impl Operations {
                     .is_none_or(|name| dubbo_group == Some(name))
         });
 
-        let book = self.traffic.rule_index(&view).await?;
-        let rates = CallRates::read(&self.traffic, GroupBy::Service).await;
+        let book = self.features.traffic.rule_index(&view).await?;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Service).await;
         let has_filter =
             request.state.is_some() || request.app.is_some() || request.kind.is_some() || request.through.is_some();
         if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
             let mut standings = self.shared_health(&book, selected.rows).await?;
-            self.mark_crashed(caller, view.state(), &mut standings).await;
+            self.mark_crashed(caller, view.records(), &mut standings).await;
             let services = standings
                 .iter()
                 .map(|service_health| describe(service_health, caller, &rates));
@@ -219,7 +219,7 @@ impl Operations {
             });
         }
         let mut standings = self.shared_health(&book, found).await?;
-        self.mark_crashed(caller, view.state(), &mut standings).await;
+        self.mark_crashed(caller, view.records(), &mut standings).await;
         let caller = caller.clone();
         self.blocking(move |_| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
@@ -259,9 +259,9 @@ impl Operations {
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
         let mut service_health = self.service_health(&view, service.clone()).await?;
-        self.mark_crashed(caller, view.state(), std::slice::from_mut(&mut service_health))
+        self.mark_crashed(caller, view.records(), std::slice::from_mut(&mut service_health))
             .await;
-        let rates = CallRates::read(&self.traffic, GroupBy::Service).await;
+        let rates = CallRates::read(&self.features.traffic, GroupBy::Service).await;
         let mut elsewhere = Vec::from_iter(view.named(service.id.interface()));
         elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0);
         let elsewhere = elsewhere.iter().map(|other| OtherService {
@@ -291,11 +291,7 @@ impl Operations {
         )?;
         drop(view);
         let reason = shorten(&request.reason.unwrap_or_default());
-        match self.catalog.remove_service(caller, &service.id, &reason).await {
-            Ok(revision) => Ok(Written { revision }),
-            Err(CatalogError::Conflict(detail)) => Err(ApiError::new(ProblemCode::ServiceInUse, detail)),
-            Err(error) => Err(error.into()),
-        }
+        self.kernel.remove_service(caller, &service.id, &reason).await
     }
 
     /// How the last provider went, if none is serving.

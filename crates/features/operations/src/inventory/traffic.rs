@@ -26,7 +26,7 @@ use super::processes::{describe_consumer, parameters};
 use super::service_health::ServiceHealth;
 use super::services::describe;
 use super::urgency::Urgency;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// After this time, the consumers that were tried stand for all.
 const SHARE_TIME: Duration = Duration::from_millis(250);
@@ -191,14 +191,14 @@ fn retain_callees(standings: &mut Vec<Arc<ServiceHealth>>, applications: &BTreeS
         .retain(|other| other.service.kind != ServiceKind::Application || !behind.contains(&other.service.id.name));
 }
 
-impl Operations {
+impl Diagnostics {
     /// Shows the callers and callees of a service, and the share of each instance.
     pub async fn get_traffic(self: &Arc<Self>, caller: &Caller, request: GetTraffic) -> ApiResult<ServiceTraffic> {
         let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let namespace = service.id.namespace.clone();
-        let book = self.traffic.rule_index(&view).await?;
+        let book = self.features.traffic.rule_index(&view).await?;
         let service_health = self.service_health(&view, service.clone()).await?;
         let mut callees = self
             .possible_callees(&view, &service.provided_by, Some(&namespace))
@@ -230,12 +230,11 @@ impl Operations {
                 weighted.insert(Address::parse(&address).to_string());
             }
         }
-        let by_service = CallRates::read(&self.traffic, GroupBy::Service).await;
-        let by_caller = CallRates::read(&self.traffic, GroupBy::CallerAndService).await;
+        let by_service = CallRates::read(&self.features.traffic, GroupBy::Service).await;
+        let by_caller = CallRates::read(&self.features.traffic, GroupBy::CallerAndService).await;
         let caller = caller.clone();
-        self.blocking(move |operations| {
-            let shares =
-                of_rules.unwrap_or_else(|| plain_shares(&service, &operations.kernel.listed_as_healthy(&service)));
+        self.blocking(move |this| {
+            let shares = of_rules.unwrap_or_else(|| plain_shares(&service, &this.kernel.listed_as_healthy(&service)));
             for provider in service.providers() {
                 let address = provider.address.to_string();
                 let share = describe_share(provider, shares.get(&address), weighted.contains(&address));

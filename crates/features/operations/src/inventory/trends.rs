@@ -15,7 +15,7 @@ use orana_member::wall_time;
 
 use super::applications::count_instances;
 use super::problem_report::ProblemReport;
-use crate::Operations;
+use crate::Diagnostics;
 
 /// Lets the clients of a restarted server reconnect.
 const FIRST_SAMPLE_DELAY: Duration = Duration::from_secs(15);
@@ -84,7 +84,7 @@ impl TrendHistory {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Runs until it is dropped. A sample that fails leaves a gap in the charts.
     pub(crate) async fn sample_trends(self: Arc<Self>, system: SystemCaller) {
         tokio::time::sleep(FIRST_SAMPLE_DELAY).await;

@@ -6,10 +6,15 @@ use std::fmt::Write;
 use orana_access::Caller;
 use orana_api::MASK;
 use orana_api::tree::NodeEncoding;
-use orana_catalog::ConfigId;
+use orana_catalog::{ConfigId, Exception, Records};
 use orana_kernel::masking::{mask_node_name, mask_text, sees_node_secrets};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeRef, Permission, State, path};
+
+/// The whole tree. Pass each node through the functions of this file before it is shown.
+pub(crate) fn tree_of(records: &Records) -> &State {
+    records.unfiltered_state(Exception::Tree)
+}
 
 /// Whether the grants cover the node.
 pub(super) fn is_granted(caller: &Caller, path: &str) -> bool {

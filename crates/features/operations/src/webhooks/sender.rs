@@ -24,7 +24,7 @@ use tokio::time::MissedTickBehavior;
 use super::format::{MessageBudget, OutgoingMessage, build_request, check_response};
 use super::plan::{Notification, NotificationKind, ProblemHistory, WebhookProgress};
 use super::{DeliveryHistory, WebhookTarget, unknown_webhook};
-use crate::Operations;
+use crate::Diagnostics;
 use crate::events::type_of_change;
 use crate::inventory::problems::short_hash;
 
@@ -185,7 +185,7 @@ fn sends_webhooks(system: &SystemCaller) -> bool {
     member.is_leader() && member.has_quorum() && system.records().entries::<WebhookTarget>().next().is_some()
 }
 
-impl Operations {
+impl Diagnostics {
     /// Runs until it is dropped. Without targets, or at a follower, it only waits.
     pub(crate) async fn send_webhooks(self: Arc<Self>, system: SystemCaller) {
         loop {
@@ -264,7 +264,7 @@ impl Operations {
         scanned: i64,
     ) -> ApiResult<i64> {
         let (planner, owned_name) = (system.clone(), name.to_owned());
-        let plan = move |_: &Operations| plan_message(&planner, &owned_name, &history, scanned);
+        let plan = move |_: &Diagnostics| plan_message(&planner, &owned_name, &history, scanned);
         let planned = self.blocking(plan).await?;
         if planned.message.notifications.is_empty() {
             return Ok(planned.progress.revision);

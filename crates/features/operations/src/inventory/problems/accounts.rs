@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
+use orana_catalog::Records;
 use orana_kernel::events::StoredEvent;
-use orana_state::{AccountId, Address, State};
+use orana_state::{AccountId, Address};
 
 use super::ProblemSources;
 use crate::clients::KnownClient;
@@ -18,19 +19,19 @@ pub(crate) struct ProblemAccounts {
     clients: BTreeMap<String, AccountId>,
 }
 
-pub(in crate::inventory) fn provider_account(health: &ServiceHealth, state: &State) -> Option<AccountId> {
+pub(in crate::inventory) fn provider_account(health: &ServiceHealth, records: &Records) -> Option<AccountId> {
     let registrations = health.service.providers().flat_map(|one| &one.registrations);
-    state.account_of_leases(registrations.filter_map(|one| one.lease))
+    records.account_of_leases(registrations.filter_map(|one| one.lease))
 }
 
-fn consumer_account(health: &ServiceHealth, state: &State) -> Option<AccountId> {
+fn consumer_account(health: &ServiceHealth, records: &Records) -> Option<AccountId> {
     let registered = health
         .service
         .registered_consumers
         .iter()
         .map(|one| one.primary().lease);
     let subscribed = health.subscribers.iter().map(|one| one.lease);
-    state.account_of_leases(registered.chain(subscribed).flatten())
+    records.account_of_leases(registered.chain(subscribed).flatten())
 }
 
 impl ProblemAccounts {
@@ -39,7 +40,7 @@ impl ProblemAccounts {
         sources: &ProblemSources<'_>,
         departures: impl Iterator<Item = &'e StoredEvent<String>>,
         clients: &[KnownClient],
-        state: &State,
+        records: &Records,
     ) -> ProblemAccounts {
         let mut accounts = ProblemAccounts::default();
         let troubled = sources
@@ -48,7 +49,7 @@ impl ProblemAccounts {
             .filter(|health| health.state != ServiceState::Ok);
         for health in troubled.clone() {
             let id = &health.service.id;
-            accounts.add(&id.namespace, id.to_string(), provider_account(health, state));
+            accounts.add(&id.namespace, id.to_string(), provider_account(health, records));
         }
         for entry in departures.filter(|entry| entry.is_local_provider()) {
             let (id, address) = (entry.service_id(), Address::new(&entry.host, entry.port));
@@ -58,13 +59,13 @@ impl ProblemAccounts {
         }
         for health in troubled {
             let id = &health.service.id;
-            accounts.add(&id.namespace, id.to_string(), consumer_account(health, state));
+            accounts.add(&id.namespace, id.to_string(), consumer_account(health, records));
         }
         for entry in &sources.rejections {
             accounts.add("", entry.user.clone(), Some(AccountId::new(&entry.user)));
         }
         if !sources.of_clients.is_empty() {
-            let with_account = |client: &KnownClient| Some((client.id(), state.account_of_leases(client.lease)?));
+            let with_account = |client: &KnownClient| Some((client.id(), records.account_of_leases(client.lease)?));
             accounts.clients = clients.iter().filter_map(with_account).collect();
         }
         accounts

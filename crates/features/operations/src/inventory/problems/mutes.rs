@@ -17,11 +17,11 @@ use orana_kernel::lookup::ServiceRef;
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Area, CommandAction, Record, State};
+use orana_state::{Area, CommandAction, Record};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
-use crate::Operations;
+use crate::Diagnostics;
 
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
@@ -57,8 +57,8 @@ impl FeatureRecord for MuteRecord {
 }
 
 /// The mute that applies to a problem with an ID. A record that cannot be read mutes nothing.
-pub(super) fn find_mute(state: &State, problem: &OpenProblem, now: Timestamp) -> Option<Mute> {
-    let stored = MuteRecord::load(state, &[&problem.id]).ok()??;
+pub(super) fn find_mute(records: &Records, problem: &OpenProblem, now: Timestamp) -> Option<Mute> {
+    let stored = records.get::<MuteRecord>(&[&problem.id]).ok()??;
     let MuteRecord { by, reason, end } = stored.value;
     let until = match end {
         MuteEnd::At(until) if now < until => Some(until),
@@ -120,7 +120,7 @@ impl MuteRecord {
     }
 }
 
-impl Operations {
+impl Diagnostics {
     /// Mutes an open problem. For services that crashed together, it mutes the problem of each one.
     pub async fn mute_problem(self: &Arc<Self>, caller: &Caller, request: MuteProblem) -> ApiResult<Written> {
         let duration = request.duration.map_or(DEFAULT_DURATION, |span| span.0);
