@@ -1,4 +1,4 @@
-//! The links to other sites, as the system part of the state stores them. `orana-operations` follows them.
+//! The links to other sites, as the system part of the state stores them. `orana-diagnostics` follows them.
 //!
 //! ```text
 //!  site-links / NAME     what the administrator has set, as JSON

@@ -52,7 +52,7 @@ impl NacosFeatures for RunningFeatures {
 
 impl OperatorTopics for RunningFeatures {
     fn includes(&self, topic: &str) -> bool {
-        orana_operations::is_operator_topic(topic)
+        orana_diagnostics::is_operator_topic(topic)
     }
 
     fn stream(&self, caller: Caller, topics: &str, last_id: Option<i64>) -> Result<Response, ApiError> {
