@@ -3,13 +3,13 @@
 //! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
 //! workspace. Development dependencies do not count. The block may have lines for crates that do not exist yet.
 
-mod adapters;
+mod exceptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand};
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
 use crate::paths;
 
@@ -30,8 +30,14 @@ pub(crate) fn check() -> Result<()> {
         "ARCHITECTURE.md and the workspace differ:\n  {}",
         differences.join("\n  ")
     );
-    adapters::check()?;
-    println!("the dependencies match ARCHITECTURE.md, and no protocol adapter has a new import");
+    let upward = upward_dependencies(&actual(&metadata), &groups(&metadata));
+    ensure!(
+        upward.is_empty(),
+        "dependencies must point down:\n  {}",
+        upward.join("\n  ")
+    );
+    exceptions::check()?;
+    println!("the dependencies match ARCHITECTURE.md, point down, and each unfiltered read is a listed exception");
     Ok(())
 }
 
@@ -78,6 +84,45 @@ fn actual(metadata: &Metadata) -> Layers {
             (package.name.to_string(), to.collect())
         })
         .collect()
+}
+
+/// The folder below `crates/` that holds each crate.
+fn groups(metadata: &Metadata) -> BTreeMap<String, String> {
+    let group_of = |package: &&Package| {
+        let path = package
+            .manifest_path
+            .strip_prefix(metadata.workspace_root.join("crates"))
+            .ok()?;
+        Some((package.name.to_string(), path.iter().next()?.to_owned()))
+    };
+    metadata.workspace_packages().iter().filter_map(group_of).collect()
+}
+
+/// Whether a crate in the folder `from` may depend on one in the folder `to`.
+fn may_depend(from: &str, to: &str) -> bool {
+    match from {
+        "app" => true,
+        "features" => matches!(to, "features" | "kernel" | "sdk" | "shared"),
+        "protocols" | "kernel" => matches!(to, "kernel" | "shared"),
+        "sdk" => matches!(to, "sdk" | "shared"),
+        _ => to == "shared",
+    }
+}
+
+fn upward_dependencies(layers: &Layers, groups: &BTreeMap<String, String>) -> Vec<String> {
+    let mut found = Vec::new();
+    for (from, dependencies) in layers {
+        for to in dependencies
+            .iter()
+            .filter(|to| !may_depend(&groups[from], &groups[*to]))
+        {
+            found.push(format!(
+                "`{from}` in {}/ depends on `{to}` in {}/",
+                groups[from], groups[to]
+            ));
+        }
+    }
+    found
 }
 
 fn differences(written: &Layers, actual: &Layers) -> Vec<String> {
@@ -131,6 +176,23 @@ mod tests {
     #[test]
     fn crates_that_are_still_to_come_may_stand_in_the_block() {
         assert!(differences(&layers("a -> later\nlater ->"), &layers("a ->")).is_empty());
+    }
+
+    #[test]
+    fn an_adapter_may_use_neither_another_adapter_nor_a_feature() {
+        let groups = [
+            ("nacos", "protocols"),
+            ("eureka", "protocols"),
+            ("configs", "features"),
+            ("catalog", "kernel"),
+        ];
+        let groups = BTreeMap::from(groups.map(|(name, group)| (name.to_owned(), group.to_owned())));
+        let upward = |block| upward_dependencies(&layers(block), &groups).len();
+        assert_eq!(upward("nacos -> catalog\nconfigs -> catalog"), 0);
+        assert_eq!(
+            upward("nacos -> eureka configs\nconfigs -> nacos\ncatalog -> configs"),
+            4
+        );
     }
 
     #[test]

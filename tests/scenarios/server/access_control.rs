@@ -52,7 +52,15 @@ fn token(root: &AdminClient, role: &str, scopes: &[&str]) -> Result<AdminClient>
 }
 
 /// Every path in the sources of the server, so that the walk includes a new route.
-pub(super) fn collect_paths(directory: &Path, paths: &mut BTreeSet<String>) -> Result<()> {
+pub(super) fn declared_paths() -> Result<BTreeSet<String>> {
+    let mut found = BTreeSet::new();
+    for directory in ["app/orana-server", "kernel/transport", "protocols"] {
+        collect_paths(&paths::repository().join("crates").join(directory), &mut found)?;
+    }
+    Ok(found)
+}
+
+fn collect_paths(directory: &Path, paths: &mut BTreeSet<String>) -> Result<()> {
     for entry in std::fs::read_dir(directory)? {
         let file = entry?.path();
         if file.is_dir() {
@@ -88,7 +96,7 @@ fn every_http_route_needs_its_role() {
             .collect::<Result<_>>()?;
         let pages = "/ /search /services /services/a /applications /addresses/a /rules /configs /change /monitor /cluster /clients /tree /access";
         let mut closed: BTreeSet<_> = pages.split(' ').chain(["/metrics"]).map(str::to_owned).collect();
-        collect_paths(&paths::repository().join("crates/app/orana-server/src"), &mut closed)?;
+        closed.extend(declared_paths()?);
         // Nacos clients get their token here.
         closed.remove("/nacos/v1/auth/login");
         // They need the list of members before they can log in.

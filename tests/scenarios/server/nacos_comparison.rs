@@ -149,9 +149,9 @@ fn every_route_is_compared() {
         let table = RouteTable::load()?;
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let port = cluster.ports[0].nacos;
-        let sources = paths::repository().join("crates/app/orana-server/src");
+        let sources = paths::repository().join("crates");
         let mut candidates = BTreeSet::new();
-        for directory in ["protocol/nacos", "http"] {
+        for directory in ["protocols/nacos/src", "kernel/transport/src/http"] {
             paths_in_sources(&sources.join(directory), &mut candidates)?;
         }
         ensure!(candidates.len() > 100, "the routes have moved: {candidates:?}");

@@ -18,6 +18,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use orana_access::{AccessPolicy, AnonymousPolicy, ProtocolKind, SsoSettings};
+use orana_backups::BackupSettings;
 use orana_core::Secret;
 use orana_protocol_dubbo::DubboSettings;
 use orana_protocol_zookeeper::{FourLetterWords, ZooKeeperSettings};
@@ -234,6 +235,17 @@ impl ServerConfig {
             max_registrations: self.dubbo_max_registrations,
             max_callbacks: self.dubbo_max_callbacks,
         }
+    }
+
+    /// `None` if no backups are scheduled.
+    pub(crate) fn backup_settings(&self) -> Option<BackupSettings> {
+        Some(BackupSettings {
+            directory: self.backup_directory.clone()?,
+            interval: self.backup_interval,
+            keep: self.backup_keep,
+            recipients: self.backup_recipients.clone(),
+            reserve_bytes: self.disk_reserve as u64,
+        })
     }
 
     /// The settings of the catalog.

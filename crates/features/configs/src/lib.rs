@@ -39,7 +39,10 @@ pub(crate) use config_table::ConfigTableCache;
 pub use data_ids::{is_config_of, is_profile_of, stem};
 pub use rollouts::stopped_rollouts;
 pub use rules::{FoundRule, find_rules};
-pub use transfer::ConfigPreload;
+pub use transfer::{
+    ConfigPreload, NamedEntry, list_entries, read_config_directory, read_flat_directory, read_import_file,
+    read_namespace_directory,
+};
 
 /// The configs of all namespaces, as operators edit them.
 pub struct Configs {

@@ -7,6 +7,7 @@
 //! ```
 
 mod comparison;
+mod directory;
 mod dump;
 mod files;
 mod plan;
@@ -33,6 +34,9 @@ use self::selection::{Selection, parse_name};
 use crate::Configs;
 use crate::planned_change::{ChangeOptions, PlannedChange};
 
+pub use self::directory::{
+    NamedEntry, list_entries, read_config_directory, read_flat_directory, read_import_file, read_namespace_directory,
+};
 pub use self::preload::ConfigPreload;
 
 /// A dry run asks all members for the listeners of this many configurations.

@@ -183,6 +183,10 @@ impl Sites {
         })
     }
 
+    /// The instances of a service at each site, and why its clients get or do not get those of other sites.
+    ///
+    /// # Errors
+    /// If the server stops.
     pub async fn service_sites(
         self: &Arc<Self>,
         caller: &Caller,

@@ -57,6 +57,7 @@ pub struct CallRates(Arc<PointsByName>);
 pub(crate) struct RateCache(Mutex<BTreeMap<GroupBy, (CallRates, Instant)>>);
 
 impl CallRates {
+    /// The calls of the last complete minute, from the reports of all members that answer.
     pub async fn read(traffic: &Traffic, by: GroupBy) -> CallRates {
         if !service::is_offered(traffic) {
             return CallRates::default();

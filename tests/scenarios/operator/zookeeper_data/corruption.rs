@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 
 use anyhow::{Context, Result, bail, ensure};
-use orana_server::zookeeper_data::{MigrationError, MigrationWarning, ZooKeeperDirectories, ZooKeeperImport};
+use orana_migration::zookeeper_data::{MigrationError, MigrationWarning, ZooKeeperDirectories, ZooKeeperImport};
 use orana_tests::{run_scenario, tier};
 use orana_wire::zookeeper::data::DataError;
 

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use orana_server::zookeeper_data::{MigrationError, ZooKeeperDirectories, ZooKeeperImport};
+use orana_migration::zookeeper_data::{MigrationError, ZooKeeperDirectories, ZooKeeperImport};
 use orana_tests::TestScenario;
 use orana_tests::clients::raw_client::SessionKey;
 use orana_tests::host::paths;

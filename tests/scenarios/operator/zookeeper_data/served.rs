@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_server::zookeeper_data::{ExportedKinds, MigrationWarning, ZooKeeperExport};
+use orana_migration::zookeeper_data::{ExportedKinds, MigrationWarning, ZooKeeperExport};
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::protocol_clients::{ProtocolClients, eureka_instance};
 use orana_tests::clients::raw_client::{ConnectOptions, RawClient, RawError, SessionKey};

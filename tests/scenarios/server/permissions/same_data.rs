@@ -16,7 +16,7 @@ use super::fixture::{LONG_SESSIONS, PermissionsFixture, REMOTE, TIMEOUT, parse_b
 use super::routes::{READS, Route, RouteClient, WRITES, ZooKeeperCall};
 use super::subject::{Subject, SubjectKind};
 use super::tls_bridge::TlsBridge;
-use crate::server::access_control::collect_paths;
+use crate::server::access_control::declared_paths;
 
 /// An account, and what it may do with the subjects.
 #[derive(Clone, Copy)]
@@ -140,8 +140,7 @@ impl RouteWalk<'_> {
 
     /// Also tries each `GET` that the server declares, so that a new route is covered before it has a row.
     fn search_for_leaks(&mut self, row: AccountRow, client: PermissionsClient, kinds: &[SubjectKind]) -> Result<()> {
-        let mut templates = BTreeSet::new();
-        collect_paths(&paths::repository().join("crates/app/orana-server/src"), &mut templates)?;
+        let mut templates = declared_paths()?;
         templates.retain(|path| !path.starts_with("/v1/") && !path.contains('?'));
         let fields = "dataId={name}&group=G&serviceName={name}&pageNo=1&pageSize=500&nid=1&id=1&tenant=&namespaceId=";
         let mut templates: Vec<_> = templates.iter().map(|path| format!("{path}?{fields}")).collect();

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
+use orana_migration::zookeeper_data::{MigrationError, MigrationReport};
 use orana_server::BackupError;
-use orana_server::zookeeper_data::{MigrationError, MigrationReport};
 
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;

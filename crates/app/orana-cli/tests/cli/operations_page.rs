@@ -43,9 +43,15 @@ fn the_page_about_operations_quotes_messages_of_the_server() {
         read("docs/operate/troubleshoot-connections.md"),
     ];
     let mut all = String::new();
-    for name in ["kernel/member", "shared/orana-tls", "app/orana-server"] {
+    for name in [
+        "kernel",
+        "protocols",
+        "features",
+        "shared/orana-tls",
+        "app/orana-server",
+    ] {
         let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-        sources(&crates.join(name).join("src"), &mut all);
+        sources(&crates.join(name), &mut all);
     }
     let blocks = blocks(&pages.concat(), "text");
     let quoted: Vec<&str> = blocks.iter().flat_map(|block| block.lines()).collect();

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use axum::Router;
 use orana_access::{AccessControl, FairQueue, ProtocolKind};
 use orana_api::cluster::MemberLoad;
+use orana_backups::BackupScheduler;
 use orana_catalog::Catalog;
 use orana_core::Timestamp;
 use orana_diagnostics::{ClientPort, ProtocolReport, ProtocolTraffic};
@@ -24,11 +25,10 @@ use orana_transport::http::{ConsoleAddress, HttpSite, PathPrefix, SiteRoutes};
 use orana_transport::routing::ApiRouter;
 use orana_transport::traffic::HttpTraffic;
 
-use super::features::RunningFeatures;
+use super::features::{RunningFeatures, start_kernel};
 use super::http_port::HttpPort;
 use super::{console, metrics, status};
 use crate::config::{ServerConfig, TlsMode};
-use crate::scheduled_backup::BackupScheduler;
 
 pub(super) struct Adapters {
     pub(super) connected: ConnectedAdapters,
@@ -85,10 +85,11 @@ impl Adapters {
         let offers_tls = config.http_tls != TlsMode::Off;
         let nacos = NacosAdapter::start(catalog.clone(), access.clone(), offers_tls, scheduler, tasks);
         let eureka = EurekaAdapter::start(catalog.clone(), tasks);
-        let backups = BackupScheduler::new(member, config);
-        if let Some(backups) = &backups {
-            tasks.spawn_restarting("scheduled-backup", backups, BackupScheduler::run);
-        }
+        let ports = client_ports(config, http_ports);
+        let (kernel, system) = start_kernel(&catalog, &access, config, &ports, tasks);
+        let backups = config
+            .backup_settings()
+            .map(|settings| BackupScheduler::start(settings, &system, tasks));
         let connected = ConnectedAdapters {
             task_monitor: tasks.monitor().clone(),
             backups,
@@ -107,9 +108,9 @@ impl Adapters {
         member.set_connection_counter(connected.connection_counter());
 
         let measured = connected.clone();
-        let ports = client_ports(config, http_ports);
         let features = Arc::new(RunningFeatures::start(
-            &catalog,
+            kernel,
+            system,
             &access,
             config,
             ports,

@@ -32,21 +32,14 @@ pub(super) struct RunningFeatures {
 impl RunningFeatures {
     /// `tasks` gets their background work, which ends when the server stops.
     pub(super) fn start(
-        catalog: &Arc<Catalog>,
+        kernel: Arc<Kernel>,
+        system: SystemCaller,
         access: &Arc<AccessControl>,
         config: &ServerConfig,
         ports: Vec<ClientPort>,
         protocol_load: ProtocolLoad,
         tasks: &Supervisor,
     ) -> RunningFeatures {
-        let http_port = ports.iter().find(|port| port.protocol == ProtocolKind::Http);
-        let settings = KernelSettings {
-            directory: config.data.clone(),
-            event_log_bytes: config.event_log_bytes,
-            http_address: http_port.map(|port| port.address),
-        };
-        let (kernel, system) = Kernel::start(catalog.clone(), access, settings, tasks);
-
         let accounts = Accounts::new(kernel.clone(), access.clone(), config.data.clone());
         let sites = Sites::new(kernel.clone());
         let settings = TrafficSettings {
@@ -105,4 +98,21 @@ impl RunningFeatures {
             .into_iter()
             .fold(router, |router, routes| router.mount(routes, Some(&check)))
     }
+}
+
+/// Starts the interface that the features get.
+pub(super) fn start_kernel(
+    catalog: &Arc<Catalog>,
+    access: &Arc<AccessControl>,
+    config: &ServerConfig,
+    ports: &[ClientPort],
+    tasks: &Supervisor,
+) -> (Arc<Kernel>, SystemCaller) {
+    let http_port = ports.iter().find(|port| port.protocol == ProtocolKind::Http);
+    let settings = KernelSettings {
+        directory: config.data.clone(),
+        event_log_bytes: config.event_log_bytes,
+        http_address: http_port.map(|port| port.address),
+    };
+    Kernel::start(catalog.clone(), access, settings, tasks)
 }

@@ -8,13 +8,14 @@ use std::time::Duration;
 use orana_api::ProblemCode;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::DEFAULT_GROUP;
-use orana_configs::{ConfigPreload, Configs};
+use orana_configs::{
+    ConfigPreload, Configs, list_entries, read_flat_directory, read_import_file, read_namespace_directory,
+};
 use orana_kernel::SystemCaller;
 use orana_transport::ApiResult;
 
 use super::ServerError;
 use crate::config::ServerConfig;
-use crate::config_directory::{list_entries, read_flat_directory, read_import_file, read_namespace_directory};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 

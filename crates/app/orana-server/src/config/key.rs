@@ -15,7 +15,7 @@ use tracing::level_filters::LevelFilter;
 use super::ServerConfig;
 use super::network::{GrpcAddress, parse_context_path, parse_networks, parse_prefix};
 use super::value::*;
-use crate::scheduled_backup::parse_recipients;
+use orana_backups::parse_recipients;
 
 /// One setting. Its default is that of the field in [`ServerConfig::default`].
 pub struct SettingKey {

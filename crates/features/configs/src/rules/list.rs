@@ -18,7 +18,9 @@ use crate::{Configs, validation};
 
 /// A rule with its state, before the cost of its row is spent.
 pub struct FoundRule {
+    /// The config that holds the rule.
     pub id: ConfigId,
+    /// Whether the rule has an effect.
     pub state: RuleState,
 }
 
@@ -101,6 +103,7 @@ pub fn find_rules(
 }
 
 impl FoundRule {
+    /// The user who last changed the rule.
     pub fn author(&self, view: &View) -> Option<String> {
         summarize_config(view, &self.id).current.user
     }

@@ -52,6 +52,7 @@ pub(crate) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
 }
 
 impl<'a> ServiceClauses<'a> {
+    /// Reads the clauses of all rules that apply to a service.
     pub fn read(book: &'a RuleIndex, namespace: &'a NamespaceId, service: &'a RoutedService) -> ServiceClauses<'a> {
         let texts = book.texts(namespace);
         let mut clauses = clauses::of_urls(&service.rule_urls);

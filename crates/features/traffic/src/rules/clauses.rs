@@ -32,6 +32,7 @@ const URL_SCOPE: [&str; 9] = [
 
 /// A clause with its place.
 pub struct PlacedClause {
+    /// The clause as the API shows it.
     pub clause: RuleClause,
     /// How the explanations of the SDK name it.
     marks: Vec<String>,

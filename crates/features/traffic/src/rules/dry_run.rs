@@ -271,6 +271,7 @@ pub async fn strands_consumers(
 }
 
 impl<'a> RuleComparison<'a> {
+    /// Starts an empty comparison. It tries only `method` if there is one, and stops at `deadline`.
     pub fn new(method: Option<&'a str>, deadline: Instant) -> RuleComparison<'a> {
         RuleComparison {
             method,
@@ -289,6 +290,7 @@ impl<'a> RuleComparison<'a> {
         }
     }
 
+    /// Whether the deadline has passed.
     pub fn is_over(&self) -> bool {
         self.runs >= MAX_CONSUMERS || Instant::now() > self.deadline
     }
@@ -305,6 +307,10 @@ impl<'a> RuleComparison<'a> {
         }
     }
 
+    /// Compares what the consumers of one service reach under the `present` and the `planned` rules.
+    ///
+    /// # Errors
+    /// If the SDK cannot route a call.
     pub async fn add(
         &mut self,
         service: &RoutedService,
@@ -391,6 +397,7 @@ impl<'a> RuleComparison<'a> {
         true
     }
 
+    /// The result for all services that were added.
     pub fn into_effect(self) -> ChangeEffect {
         let not_evaluated = self
             .not_evaluated
@@ -423,6 +430,7 @@ impl RuleEvaluation {
         blocking.map(|(rule, _)| rule).or(self.disabled.values().next())
     }
 
+    /// The rule that disables a provider, if there is one.
     pub fn disabling_rule(&self, provider: &Instance) -> Option<&str> {
         self.disabled.get(&provider.address.to_string()).map(String::as_str)
     }

@@ -15,10 +15,22 @@ const ITEM_LISTS: [&str; 3] = ["configs", "conditions", "tags"];
 /// Why the layout of a document allows no safe edit.
 #[derive(Debug, PartialEq, Eq)]
 pub enum EditRejection {
-    Syntax { line: u32, reason: String },
+    /// The document is not valid YAML.
+    Syntax {
+        /// Where the error is.
+        line: u32,
+        /// The message of the parser.
+        reason: String,
+    },
+    /// Its top-level keys are indented.
     IndentedKeys,
+    /// Its lines end in something other than LF or CRLF.
     UnusualLineEndings,
-    NoDashes { list: String },
+    /// A list is not written with one dash for each item.
+    NoDashes {
+        /// The key of the list.
+        list: String,
+    },
 }
 
 impl fmt::Display for EditRejection {
@@ -35,6 +47,7 @@ impl fmt::Display for EditRejection {
 }
 
 impl EditRejection {
+    /// The error for the rule with this key.
     pub fn into_error(self, key: &str) -> ApiError {
         ApiError::conflict(message!(
             RuleLayout,

@@ -30,6 +30,7 @@ const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 /// Overrides of these parameters change how a provider is called, but never whether it can be.
 const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
 
+/// All rules at one revision. It contains the rules of all accounts, so filter it before you list it.
 pub struct RuleIndex {
     pub(super) state: State,
     documents: Arc<RuleDocuments>,
@@ -50,8 +51,11 @@ struct RuleDocuments {
 #[derive(Default)]
 pub(crate) struct RuleCache(Mutex<Option<(u64, Arc<RuleDocuments>)>>);
 
+/// One rule document.
 pub struct StoredRule {
+    /// The config that holds it.
     pub id: ConfigId,
+    /// Its content.
     pub text: Arc<str>,
     /// What the text alone says about the state of the rule, once a request has parsed it.
     pub state_of_text: OnceLock<RuleState>,
@@ -149,6 +153,7 @@ impl RuleIndex {
         RuleCache::default().index(state, 0)
     }
 
+    /// The rules of all namespaces.
     pub fn all(&self) -> impl Iterator<Item = &StoredRule> {
         self.documents
             .rules
@@ -293,6 +298,10 @@ impl RuleIndex {
 }
 
 impl Traffic {
+    /// The rules at the revision of a view.
+    ///
+    /// # Errors
+    /// If the server stops.
     pub async fn rule_index(self: &Arc<Self>, view: &View) -> ApiResult<Arc<RuleIndex>> {
         let state = view.records().unfiltered_state(Exception::RuleIndex).clone();
         let config_changes = view.config_changes;

@@ -16,22 +16,28 @@ use super::value::RuleValue;
 /// Returns the text of the rule with this key, in the namespace of the service.
 pub(crate) type RuleSource<'a> = dyn Fn(&str) -> Option<Arc<str>> + Sync + 'a;
 
+/// A Dubbo service as a consumer's routing code sees it.
 pub struct RoutedService {
     pub(crate) key: ServiceKey,
+    /// All providers, including those that are not listed.
     pub providers: Vec<RoutedProvider>,
+    /// The consumers whose calls a dry run tries.
     pub consumers: Vec<RoutedConsumer>,
     /// Its `override://` and `route://` entries.
     pub(crate) rule_urls: Vec<ServiceUrl>,
 }
 
+/// One provider of a [`RoutedService`].
 pub struct RoutedProvider {
     pub(crate) address: Address<'static>,
+    /// Its URL as consumers get it.
     pub url: ServiceUrl,
     /// Whether consumers have it in their lists.
     pub is_listed: bool,
     pub(crate) is_warming_up: bool,
 }
 
+/// One consumer of a [`RoutedService`].
 #[derive(Clone)]
 pub struct RoutedConsumer {
     /// `APPLICATION@HOST`.
@@ -80,6 +86,7 @@ pub fn unresponsive_consumers(service: &Service, subscribers: &[Arc<Subscriber>]
     names
 }
 
+/// The name under which a dry run knows a subscriber that has not registered as a consumer.
 pub fn subscriber_name(subscriber: &Subscriber) -> String {
     let application = subscriber.label.application.as_deref().unwrap_or_default();
     format!("{application}@{}", subscriber.address.ip().to_canonical())

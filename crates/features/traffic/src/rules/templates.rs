@@ -29,6 +29,7 @@ const MIN_SHARE_WEIGHT: f64 = 100.0;
 pub struct RuleTemplatePlan {
     /// The new texts by their keys. An empty text deletes its rule.
     pub texts: BTreeMap<String, String>,
+    /// What the operator should know before applying the plan.
     pub warnings: Vec<Message>,
 }
 

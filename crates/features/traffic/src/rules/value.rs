@@ -10,12 +10,16 @@ pub enum RuleValue {
     /// A missing key, `null`, or a text that is no YAML.
     #[default]
     Absent,
+    /// A scalar.
     Text(String),
+    /// A sequence.
     List(Vec<RuleValue>),
+    /// A mapping.
     Map(BTreeMap<String, RuleValue>),
 }
 
 impl RuleValue {
+    /// Parses a YAML document. One that is invalid has no content.
     pub fn parse(text: &str) -> RuleValue {
         yaml::parse(text).map_or(RuleValue::Absent, |document| RuleValue::of(&document.root))
     }

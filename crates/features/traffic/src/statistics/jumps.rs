@@ -32,6 +32,7 @@ const MAX_METHODS: usize = 20;
 pub struct ErrorJump {
     /// The id of the service.
     pub service: String,
+    /// The namespace of the service.
     pub namespace: String,
     /// `None` if several methods fail. The shares are then those of these methods together.
     pub method: Option<String>,
@@ -39,6 +40,7 @@ pub struct ErrorJump {
     pub error_share: f64,
     /// The share before the jump.
     pub usual_share: f64,
+    /// When its error rate rose.
     pub since: Timestamp,
 }
 

@@ -13,16 +13,21 @@ pub(super) fn start_of_minute(minute: u32) -> Timestamp {
     Timestamp::from_secs(i64::from(minute) * 60)
 }
 
+/// What the rows of a query stand for.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GroupBy {
+    /// One row for each service.
     Service,
     /// Names are `SERVICE METHOD`.
     Method,
+    /// One row for each application.
     Application,
+    /// One row for each host.
     Host,
     /// Names are `APPLICATION SERVICE`.
     CallerAndService,
+    /// One row for all calls.
     #[default]
     Nothing,
 }
@@ -116,6 +121,7 @@ pub struct CallTotals {
 }
 
 impl CallTotals {
+    /// Adds the calls of `other`.
     pub fn add(&mut self, other: &CallTotals) {
         self.calls = self.calls.saturating_add(other.calls);
         self.elapsed_ms = self.elapsed_ms.saturating_add(other.elapsed_ms);

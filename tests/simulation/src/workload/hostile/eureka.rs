@@ -63,7 +63,7 @@ mod tests {
 
     #[test]
     fn every_request_is_attacked() {
-        let source = server_source("app/orana-server/src/protocol/eureka/request.rs");
+        let source = server_source("protocols/eureka/src/request.rs");
         let variants = Vec::from_iter(source.split("=> EurekaRequest::").skip(1));
         assert!(variants.len() > 10, "the requests are declared in another way now");
         for rest in variants {

@@ -287,7 +287,7 @@ mod tests {
 
     #[test]
     fn every_path_is_attacked() {
-        let source = server_source("app/orana-server/src/protocol/nacos");
+        let source = server_source("protocols/nacos/src");
         let literals = source
             .split(".route(")
             .skip(1)

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use orana_server::zookeeper_data::{ExportedKinds, ZooKeeperExport};
+use orana_migration::zookeeper_data::{ExportedKinds, ZooKeeperExport};
 
 use crate::args::server_args::ServerArgs;
 use crate::command;

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use orana_server::zookeeper_data::{ZooKeeperDirectories, ZooKeeperImport};
+use orana_migration::zookeeper_data::{ZooKeeperDirectories, ZooKeeperImport};
 
 use super::ImportCommand;
 use crate::command;

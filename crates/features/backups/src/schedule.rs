@@ -10,7 +10,7 @@ const ENCRYPTED_SUFFIX: &str = ".age";
 
 /// Zero if a backup is due. However long the server was stopped, one backup makes up for it. A backup from the
 /// future means that the clock was set back; waiting for that time would skip backups.
-pub(super) fn time_until_due(latest: Option<Timestamp>, interval: Duration, now: Timestamp) -> Duration {
+pub(crate) fn time_until_due(latest: Option<Timestamp>, interval: Duration, now: Timestamp) -> Duration {
     match latest.and_then(|latest| now.checked_duration_since(latest)) {
         Some(age) => interval.saturating_sub(age),
         None => Duration::ZERO,
@@ -19,14 +19,14 @@ pub(super) fn time_until_due(latest: Option<Timestamp>, interval: Duration, now:
 
 /// The time comes first, so that `ls` sorts by it. The id of the member keeps members apart that share a directory,
 /// and keeps a server with new, empty data from deleting the backups of the old ones.
-pub(super) fn file_name(member: &str, created: Timestamp, is_encrypted: bool) -> String {
+pub(crate) fn file_name(member: &str, created: Timestamp, is_encrypted: bool) -> String {
     let time = DateTime::from_timestamp_millis(created.as_millis()).unwrap_or_default();
     let suffix = if is_encrypted { ENCRYPTED_SUFFIX } else { "" };
     format!("orana-{}-{member}.backup{suffix}", time.format(TIME_FORMAT))
 }
 
 /// The time in a name that [`file_name`] gives to a backup of this member. `None` for each other file.
-pub(super) fn time_of(name: &str, member: &str) -> Option<Timestamp> {
+pub(crate) fn time_of(name: &str, member: &str) -> Option<Timestamp> {
     let (time, _) = name.strip_prefix("orana-")?.split_once('-')?;
     let time = NaiveDateTime::parse_from_str(time, TIME_FORMAT).ok()?;
     let created = Timestamp::from_millis(time.and_utc().timestamp_millis());
@@ -35,7 +35,7 @@ pub(super) fn time_of(name: &str, member: &str) -> Option<Timestamp> {
 
 /// The files to delete, so that `keep` backups of this member remain, with the one that was just `written`. Files
 /// with a later time neither count nor expire: the clock was or is wrong, and either side may be the valuable one.
-pub(super) fn expired<'n>(names: &'n [String], member: &str, written: &str, keep: usize) -> Vec<&'n str> {
+pub(crate) fn expired<'n>(names: &'n [String], member: &str, written: &str, keep: usize) -> Vec<&'n str> {
     let others = names.iter().map(String::as_str).filter(|name| *name != written);
     let mut own: Vec<(Timestamp, &str)> = others.filter_map(|name| Some((time_of(name, member)?, name))).collect();
     let now = time_of(written, member);

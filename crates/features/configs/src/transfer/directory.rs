@@ -14,9 +14,11 @@ use orana_api::transfers::MAX_IMPORT_FILE_BYTES;
 use orana_wire::nacos::archive::{ArchiveError, ArchiveFile, MAX_ENTRIES, MAX_UNPACKED_BYTES};
 
 /// A file or a directory with its name.
-pub(crate) struct NamedEntry {
-    pub(crate) name: String,
-    pub(crate) path: PathBuf,
+pub struct NamedEntry {
+    /// Its name, without the directory.
+    pub name: String,
+    /// Its path.
+    pub path: PathBuf,
 }
 
 fn at(path: &Path, error: impl std::fmt::Display) -> io::Error {
@@ -43,7 +45,7 @@ fn check_link(link: &Path, root: &Path) -> io::Result<()> {
 }
 
 /// The entries of a directory without the hidden directories, sorted. Fails for a link that leaves `root`.
-pub(crate) fn list_entries(directory: &Path, root: &Path) -> io::Result<Vec<NamedEntry>> {
+pub fn list_entries(directory: &Path, root: &Path) -> io::Result<Vec<NamedEntry>> {
     let mut entries = Vec::new();
     for entry in fs::read_dir(directory).map_err(|error| at(directory, error))? {
         let entry = entry.map_err(|error| at(directory, error))?;
@@ -72,7 +74,7 @@ pub fn read_config_directory(directory: &Path) -> io::Result<Vec<ArchiveFile>> {
 }
 
 /// Like [`read_config_directory`], for a directory whose links may lead anywhere within `root`.
-pub(crate) fn read_namespace_directory(directory: &Path, root: &Path) -> io::Result<Vec<ArchiveFile>> {
+pub fn read_namespace_directory(directory: &Path, root: &Path) -> io::Result<Vec<ArchiveFile>> {
     read_entries(directory, list_two_levels(directory, root)?)
 }
 

@@ -15,7 +15,7 @@ pub fn parse_recipient(key: &str) -> Option<Box<dyn Recipient>> {
 
 /// Parses the setting, so that a wrong key stops the start and not the first backup. The error describes the
 /// accepted values.
-pub(crate) fn parse_recipients(text: &str) -> Result<Vec<String>, String> {
+pub fn parse_recipients(text: &str) -> Result<Vec<String>, String> {
     let keys = text.split(',').map(str::trim).filter(|key| !key.is_empty());
     let keys: Vec<String> = keys.map(str::to_owned).collect();
     if !keys.is_empty() && encryptor(&keys).is_err() {
@@ -24,7 +24,7 @@ pub(crate) fn parse_recipients(text: &str) -> Result<Vec<String>, String> {
     Ok(keys)
 }
 
-pub(super) fn encryptor(keys: &[String]) -> io::Result<Encryptor> {
+pub(crate) fn encryptor(keys: &[String]) -> io::Result<Encryptor> {
     let recipients: Option<Vec<_>> = keys.iter().map(|key| parse_recipient(key)).collect();
     let recipients = recipients.ok_or_else(|| io::Error::other("a recipient is not an age public key"))?;
     let encryptor = Encryptor::with_recipients(recipients.iter().map(|one| &**one));

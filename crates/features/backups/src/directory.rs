@@ -7,32 +7,32 @@ use std::path::{Path, PathBuf};
 
 use orana_core::Timestamp;
 
-use super::encryption::encryptor;
-use super::schedule::{expired, file_name, time_of};
+use crate::encryption::encryptor;
+use crate::schedule::{expired, file_name, time_of};
 
 /// The directory of `backup-directory`, as one member uses it.
-pub(super) struct BackupDirectory {
-    pub(super) path: PathBuf,
+pub(crate) struct BackupDirectory {
+    pub(crate) path: PathBuf,
     /// The id of the member.
-    pub(super) member: String,
+    pub(crate) member: String,
     /// The number of its backups that remain.
-    pub(super) keep: usize,
+    pub(crate) keep: usize,
     /// Public keys of age; empty for no encryption.
-    pub(super) recipients: Vec<String>,
+    pub(crate) recipients: Vec<String>,
     /// The space that a backup leaves free. The data directory may be on the same disk, and rejects writes below it.
-    pub(super) reserve_bytes: u64,
+    pub(crate) reserve_bytes: u64,
 }
 
 impl BackupDirectory {
     /// The time of the latest backup of this member that is not after `now`.
-    pub(super) fn latest_until(&self, now: Timestamp) -> Result<Option<Timestamp>, String> {
+    pub(crate) fn latest_until(&self, now: Timestamp) -> Result<Option<Timestamp>, String> {
         let names = self.names()?;
         let times = names.iter().filter_map(|name| time_of(name, &self.member));
         Ok(times.filter(|time| *time <= now).max())
     }
 
     /// Writes a backup of about `bytes`, and returns its path. The file gets its name when it is durable.
-    pub(super) fn write(
+    pub(crate) fn write(
         &self,
         parts: impl Iterator<Item = Vec<u8>>,
         created: Timestamp,
@@ -65,7 +65,7 @@ impl BackupDirectory {
     }
 
     /// Deletes the oldest backups of this member. Only a backup that was just `written` allows that.
-    pub(super) fn remove_expired(&self, written: &Path) -> Result<(), String> {
+    pub(crate) fn remove_expired(&self, written: &Path) -> Result<(), String> {
         let written = written.file_name().unwrap_or_default().to_string_lossy();
         // One file that cannot be deleted must not keep all others, which would fill the disk.
         let mut outcome = Ok(());

@@ -1,19 +1,22 @@
 //! Turns the database of a ZooKeeper into the first state of a cluster, with its sessions and all metadata.
 
 use std::path::Path;
+use std::time::Duration;
 
 use orana_access::resources;
 use orana_core::Timestamp;
 use orana_member::{create_data_directory, wall_time};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AclEntry, LeaseId, NodeImage, NodeOwner, State, StateBuilder, Zxid};
+use orana_transport::admission::TransportSettings;
 use orana_wire::zookeeper::Acl;
 use orana_wire::zookeeper::data::{Database, DigestCheck, NodeKind, StoredNode, session_password};
 
 use super::files::{LoadedDatabase, ZooKeeperDirectories};
 use super::{AffectedNodes, MigrationError, MigrationReport, MigrationWarning};
-use crate::config::ServerConfig;
 
+/// The default of `max-session-timeout`, which is also ZooKeeper's: 20 ticks of two seconds.
+const DEFAULT_MAX_SESSION_TIMEOUT: Duration = Duration::from_secs(40);
 /// A client may have seen the beginning of a later epoch than the last transaction has, since an election writes
 /// none. This is the distance of 256 elections.
 const ZXID_DISTANCE: i64 = 1 << 40;
@@ -100,13 +103,13 @@ fn find_differences(database: &Database) -> Vec<MigrationWarning> {
         let affected = database.nodes.iter().filter(|(path, node)| is_affected(path, node));
         AffectedNodes::of(affected.map(|(path, _)| path))
     };
-    let defaults = ServerConfig::default();
+    let defaults = TransportSettings::default();
     let unknown = find(&|_, node| schemes_of(node).any(|scheme| !KNOWN_SCHEMES.contains(&scheme)));
     let sasl = find(&|_, node| schemes_of(node).any(|scheme| scheme == "sasl"));
     let quotas = find(&|path, _| path.starts_with("/zookeeper/quota/") && path.ends_with("/zookeeper_limits"));
     let closed = find(&|path, _| needs_login(path));
-    let large = find(&|_, node| node.data.as_ref().map_or(0, Vec::len) > defaults.transport.max_request_bytes);
-    let max_timeout_ms = defaults.max_session_timeout().as_millis() as i32;
+    let large = find(&|_, node| node.data.as_ref().map_or(0, Vec::len) > defaults.max_request_bytes);
+    let max_timeout_ms = DEFAULT_MAX_SESSION_TIMEOUT.as_millis() as i32;
     let longest_timeout_ms = database.sessions.values().copied().max();
     let long_timeout = longest_timeout_ms.filter(|longest| *longest > max_timeout_ms);
     let warnings = [
