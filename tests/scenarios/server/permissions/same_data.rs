@@ -1,10 +1,7 @@
 //! Grants and ACLs hold on every route to the same data: each row of accounts meets each route of `routes.rs`.
 
-use std::collections::BTreeSet;
-
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::raw_client::RawClient;
-use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
 use orana_tests::{run_scenario, tier};

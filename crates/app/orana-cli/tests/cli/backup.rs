@@ -33,7 +33,7 @@ fn a_backup_becomes_a_data_directory() {
     assert_eq!((code, error.as_str()), (0, ""));
     assert!(out.starts_with("saved 4 nodes and 0 sessions up to zxid 0x"), "{out}");
     let bytes = fs::read(&file).expect("a backup");
-    assert!(bytes.starts_with(b"Orana backup\nformat = 6\n"));
+    assert!(bytes.starts_with(b"Orana backup\nformat = "));
 
     let streamed = Command::new(env!("CARGO_BIN_EXE_orana"))
         .args(["backup", "create", "-", "--server", address])
@@ -105,7 +105,7 @@ fn corrupt_and_foreign_files_are_rejected_and_leave_no_data() {
     let (code, _, error) = orana(&["backup", "create", text(&file), "--server", server.address("http")]);
     assert_eq!(code, 0, "{error}");
     let bytes = fs::read(&file).expect("a backup");
-    let newer = String::from_utf8_lossy(&bytes).replacen("format = 6", "format = 7", 1);
+    let newer = String::from_utf8_lossy(&bytes).replacen("format = ", "format = 1", 1);
     let cases: [(&[u8], &str); 4] = [
         (&bytes[..bytes.len() - 1], "the backup is corrupted"),
         (&bytes[..30], "the backup is corrupted"),

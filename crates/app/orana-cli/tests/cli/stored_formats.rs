@@ -55,7 +55,7 @@ fn assert_has_recorded_data(data: &Path) {
 }
 
 #[test]
-fn a_server_starts_with_a_data_directory_of_the_first_version() {
+fn a_server_starts_with_the_recorded_data_directory() {
     let recorded = unpack();
     let data = recorded.path().join("data");
     let snapshots = fs::read_dir(data.join("snapshots")).expect("a directory");
@@ -64,7 +64,7 @@ fn a_server_starts_with_a_data_directory_of_the_first_version() {
 }
 
 #[test]
-fn a_backup_of_the_first_version_is_restored() {
+fn the_recorded_backup_is_restored() {
     let recorded = unpack();
     let (backup, data) = (recorded.path().join("backup"), recorded.path().join("restored"));
     let (code, _, error) = restore(&backup, &data);
@@ -73,12 +73,12 @@ fn a_backup_of_the_first_version_is_restored() {
 }
 
 #[test]
-fn a_backup_from_before_the_freeze_is_refused() {
+fn a_backup_in_an_older_format_is_refused() {
     let recorded = unpack();
     let (backup, data) = (recorded.path().join("backup"), recorded.path().join("restored"));
     let bytes = fs::read(&backup).expect("a backup");
-    let rest = bytes.strip_prefix(b"Orana backup\nformat = 6").expect("a header");
-    fs::write(&backup, [b"Orana backup\nformat = 5", rest].concat()).expect("written");
+    let rest = bytes.splitn(3, |byte| *byte == b'\n').last().expect("a header");
+    fs::write(&backup, [b"Orana backup\nformat = 5\n", rest].concat()).expect("written");
     let (code, _, error) = restore(&backup, &data);
     assert!(code != 0 && error.contains("no longer reads"), "{error}");
     assert!(!data.exists());

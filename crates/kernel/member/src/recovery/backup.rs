@@ -247,7 +247,10 @@ mod tests {
             .position(|pair| pair == b"\n\n")
             .expect("an empty line");
         let text = std::str::from_utf8(&bytes[..end]).expect("text");
-        assert!(text.starts_with("Orana backup\nformat = 6\nversion = "), "{text}");
+        assert!(
+            text.starts_with(&format!("Orana backup\nformat = {FORMAT}\nversion = ")),
+            "{text}"
+        );
         assert!(
             text.contains("\ncluster = 00000000000000a7\nindex = 7\nzxid = "),
             "{text}"
@@ -256,10 +259,10 @@ mod tests {
         assert_eq!((header.cluster, header.index), (Some(ClusterId(0xa7)), 7));
         assert_eq!(header.to_string(), format!("{text}\n\n"));
 
-        let later = text.replace("format = 6", "format = 7");
+        let later = text.replace(&format!("format = {FORMAT}"), "format = 99");
         let rejected = later.parse::<BackupHeader>().expect_err("a newer format").to_string();
         assert!(
-            rejected.contains("format 7") && rejected.ends_with("use a newer version"),
+            rejected.contains("format 99") && rejected.ends_with("use a newer version"),
             "{rejected}"
         );
         assert!(matches!(
