@@ -182,8 +182,10 @@ impl ClusterMember {
     }
 
     async fn send_query(&self, member: MemberId, message: Vec<u8>, timeout: Duration) -> Result<Vec<u8>, PeerError> {
-        let purpose = ConnectionPurpose::Control;
-        self.links.call(member, purpose, method::QUERY, message, timeout).await
+        // A member whose last connection attempt timed out is cut off, not late.
+        let connection = self.links.connected(member, ConnectionPurpose::Control);
+        let connection = connection.map_err(|_| PeerError::Disconnected)?;
+        connection.call(method::QUERY, message, timeout).await
     }
 }
 

@@ -83,21 +83,26 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
         adapter.previous.has_pending.notified().await;
         let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
-        let Some(open) = open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await else {
+        if let Some(open) = open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await {
+            for connection in open {
+                leases.remove(&connection.lease);
+            }
+            remove_repeated(adapter, &leases).await;
+        } else {
             adapter.previous.review(Vec::from_iter(leases));
-            continue;
-        };
-        for connection in open {
-            leases.remove(&connection.lease);
-        }
-        let repeated = leases
-            .iter()
-            .flat_map(|lease| adapter.member.read_instances(|state| repeated_keys(state, *lease)));
-        let removals = repeated.map(|key| adapter.catalog.deregister(Author::Server, key, false));
-        if let Err(error) = futures_util::future::try_join_all(removals.collect::<Vec<_>>()).await {
-            tracing::debug!(%error, "the registrations of a former connection end with their lease");
         }
         tokio::time::sleep(ROUND_INTERVAL).await;
+    }
+}
+
+/// Removes the repeated registrations of leases whose connections are closed.
+async fn remove_repeated(adapter: &NacosGrpcAdapter, leases: &BTreeSet<LeaseId>) {
+    let repeated = leases
+        .iter()
+        .flat_map(|lease| adapter.member.read_instances(|state| repeated_keys(state, *lease)));
+    let removals = repeated.map(|key| adapter.catalog.deregister(Author::Server, key, false));
+    if let Err(error) = futures_util::future::try_join_all(removals.collect::<Vec<_>>()).await {
+        tracing::debug!(%error, "the registrations of a former connection end with their lease");
     }
 }
 
