@@ -15,7 +15,7 @@ use orana_rpc::encode_values;
 use orana_wire::hessian::Value;
 
 use crate::Result;
-pub use crate::governance::RegistrySnapshot;
+pub use crate::governance::{RegistrySnapshot, SampleCall};
 use crate::reference::Reference;
 use crate::registry_invoker::RegistryInvoker;
 use crate::registry_mode::RegistryMode;

@@ -26,7 +26,7 @@ pub(crate) use consumer_rules::ConsumerRules;
 pub(crate) use directory_updater::{DirectoryUpdater, notifications_of};
 pub(crate) use document_kind::RuleDocumentKind;
 pub(crate) use document_watch::{RuleChange, watch_documents};
-pub use dry_run::RegistrySnapshot;
+pub use dry_run::{RegistrySnapshot, SampleCall};
 pub(crate) use merged_registries::MergedRegistries;
 pub(crate) use migration::RegistrationKind;
 pub(crate) use rule_observer::RuleObserver;

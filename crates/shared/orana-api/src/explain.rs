@@ -16,11 +16,17 @@ pub struct ExplainCall {
     pub namespace: Option<String>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
-    /// `APPLICATION` or `APPLICATION@HOST`; the first registered consumer if absent.
+    /// `APPLICATION`, `APPLICATION@HOST` or `@HOST`; the first registered consumer if absent.
     #[serde(rename = "as")]
     pub consumer: Option<String>,
     /// The first method of the service if absent.
     pub method: Option<String>,
+    /// The arguments as a JSON array, for rules that depend on them.
+    pub arguments: Option<String>,
+    /// The attachments of the call, written as a query string such as `dubbo.tag=gray`.
+    pub attachments: Option<String>,
+    /// Parameters that replace those of the consumer, written as a query string such as `region=east&timeout=300`.
+    pub parameters: Option<String>,
 }
 endpoint!(ExplainCall => CallExplanation, GET "/v1/services/{id}/explain", Query, path(id));
 
@@ -146,8 +152,12 @@ pub struct CallCandidate {
     pub site: Option<String>,
     /// Its current weight.
     pub weight: u32,
+    /// Its weight after warm-up.
+    pub full_weight: u32,
     /// Its chance to get the call, from 0 to 1, if the load balancer can tell.
     pub probability: Option<f64>,
+    /// Why other providers are preferred, or why this one may not be running.
+    pub note: Option<String>,
 }
 
 /// A value with its origin.

@@ -3,6 +3,7 @@
 //! provider.
 
 mod category;
+mod empty_parameter;
 mod protocol;
 mod provider_id;
 mod selector;
@@ -10,6 +11,7 @@ mod subscription;
 pub mod tree;
 
 pub use category::{Category, category_matches, selected_categories};
+pub use empty_parameter::empty_parameter_note;
 pub use protocol::{CONSUMER_PROTOCOL, EMPTY_PROTOCOL, RuleProtocol, is_reserved_protocol};
 pub use provider_id::ProviderId;
 pub use selector::{ServiceSelector, selects_several_groups};

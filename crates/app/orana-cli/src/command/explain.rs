@@ -1,24 +1,29 @@
 //! `orana explain NAME`: asks the server what clients get for a service or a config.
 //!
-//! With `--method`, it explains which providers a call of a Dubbo consumer can reach and why. It then builds the same
-//! reference as the consumer, but neither connects to providers nor registers a consumer.
+//! With `--method`, it explains which providers a call of a Dubbo consumer can reach and why. The server answers that
+//! as it does for the console. For another registry, the command builds the consumer's reference itself, but neither
+//! connects to providers nor registers a consumer.
 
 use clap::Args;
-use orana::explain::Explanation;
+use orana::explain::{ExplainStage, ExplainedCandidate, Explanation, SourcedValue};
 use orana::{Application, Reference};
 use orana_api::Message;
 use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
-use orana_api::site_policies::{GetServiceSites, ServiceSites};
+use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
+use orana_api::rules::ConsumerName;
+use orana_api::site_policies::GetServiceSites;
 use orana_core::ServiceKey;
+use orana_core::registry::empty_parameter_note;
 
 use super::call::parse_arguments;
 use crate::args::output_args::OutputArgs;
+use crate::args::service_name::ServiceName;
 use crate::args::source_args::SourceArgs;
 use crate::discovery::consumer::{ConsumerArgs, settle};
 use crate::discovery::consumer_source::ConsumerSource;
-use crate::discovery::instance::empty_parameter_note;
 use crate::discovery::query_results::check_all_answered;
 use crate::discovery::registry::{Registries, block_on, query_url};
+use crate::discovery::server_service::ServerServices;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 use crate::terminal::table_cell::row;
@@ -51,6 +56,9 @@ impl ExplainCommand {
         let Some(method) = &self.method else {
             return self.explain_name();
         };
+        if self.source.other_products().is_none() && self.consumer.is_known_to_server() {
+            return self.ask_server(method);
+        }
         let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
         let registries = &source.registries;
         // A reference also works while its registry is down. Here an unreachable registry must be an
@@ -61,64 +69,79 @@ impl ExplainCommand {
         if results.iter().all(|result| result.outcome.is_err()) {
             return all_answered;
         }
-        let site_reasons = self.site_notes(colon_name(&service));
         block_on(async {
             let (application, reference) = self.reference(registries).await?;
             settle(&reference).await;
             let mut explanation = reference.explain(method, &arguments)?;
             let registered = results.iter().flat_map(|result| result.outcome.iter().flatten());
             let notes = registered.filter_map(|url| empty_parameter_note(url, &service));
-            // The order of a provider list differs from run to run.
-            explanation.candidates.sort_by(|a, b| a.address.cmp(&b.address));
             explanation.notes.extend(notes);
-            explanation.notes.extend(site_reasons);
             let hint = match explanation.registered {
                 0 => source.suggest(&service).await,
                 _ => None,
             };
             drop(reference);
             application.close().await;
-            // The reason becomes the error message.
-            let reason = explanation
-                .no_provider_reason
-                .take()
-                .or(explanation.unknown_method.take());
-            self.print(&explanation)?;
-            match (reason, hint) {
-                (None, _) => all_answered,
-                (Some(reason), Some(hint)) => Err(not_found(format!("{reason}; {hint}"))),
-                (Some(reason), None) => Err(not_found(reason)),
-            }
+            self.report(explanation, hint).and(all_answered)
         })
     }
 
-    /// Asks the server about the sites of a service. `None` if the command reads another product.
-    fn read_sites(&self, id: String) -> Result<Option<ServiceSites>, CommandError> {
-        if self.source.other_products().is_some() {
-            return Ok(None);
-        }
-        let name = &self.consumer.name;
-        let request = GetServiceSites {
-            id,
-            namespace: Some(self.source.namespace_of(name)?),
-            group: name.registry_group.clone(),
+    fn ask_server(&self, method: &str) -> Result<(), CommandError> {
+        let (server, name) = (&self.source.server, &self.consumer.name);
+        let namespace = self.source.namespace_of(name)?;
+        let mut request = self.consumer.explain_request(&namespace, method, "");
+        request.arguments = Some(self.args.clone());
+        let hint = || {
+            let interface = ServiceName::of_interface(name.key.interface());
+            ServerServices::find(server, &interface, Some(namespace.clone()))
+                .ok()?
+                .hint()
         };
-        self.source.server.send(&request).map(Some)
+        match server.send(&request) {
+            Ok(answer) => {
+                let hint = (answer.registered == 0).then(hint).flatten();
+                let call = format!("{}.{method}", self.consumer.service());
+                let registry = server.target()?.server.address.to_string();
+                self.report(to_explanation(answer, call, registry), hint)
+            }
+            Err(CommandError::Message(FailureKind::NotFound, cause)) => {
+                let cause = hint().unwrap_or_else(|| cause.to_string());
+                Err(not_found(format!(
+                    "no provider available for `{}`: {cause}",
+                    self.consumer.service()
+                )))
+            }
+            Err(error) => Err(error),
+        }
     }
 
-    /// The explanation is useful without them, and it reports an unknown service itself.
-    fn site_notes(&self, id: String) -> Vec<String> {
-        match self.read_sites(id) {
-            Ok(sites) => sites
-                .iter()
-                .flat_map(ServiceSites::reasons)
-                .map(ToString::to_string)
-                .collect(),
+    /// Prints an explanation. The reason why the call would fail becomes the error message.
+    fn report(&self, mut explanation: Explanation, hint: Option<String>) -> Result<(), CommandError> {
+        // The order of a provider list differs from run to run.
+        explanation.candidates.sort_by(|a, b| a.address.cmp(&b.address));
+        let reason = explanation
+            .no_provider_reason
+            .take()
+            .or(explanation.unknown_method.take());
+        if self.output.is_structured() {
+            self.output.print(&explanation)?;
+        } else {
+            print::text(&explanation.to_string())?;
+        }
+        reason.map_or(Ok(()), |reason| Err(no_provider(reason, hint)))
+    }
+
+    /// Why calls leave this site or stay. The explanation is useful without that, and it reports an unknown service itself.
+    fn site_reasons(&self, id: String, namespace: String) -> Vec<Message> {
+        let request = GetServiceSites {
+            id,
+            namespace: Some(namespace),
+            group: self.consumer.name.registry_group.clone(),
+        };
+        match self.source.server.send(&request) {
+            Ok(sites) => sites.reasons().cloned().collect(),
             Err(CommandError::Message(FailureKind::NotFound | FailureKind::Forbidden, _)) => Vec::new(),
-            Err(error) => vec![format!(
-                "cannot tell whether calls leave this site: {}",
-                error.message()
-            )],
+            Err(error) => vec![format!("cannot tell whether calls leave this site: {}", error.message()).into()],
         }
     }
 
@@ -142,7 +165,7 @@ impl ExplainCommand {
         })?;
         explanation
             .reasons
-            .extend(self.site_notes(id).into_iter().map(Message::from));
+            .extend(self.site_reasons(id, self.source.namespace_of(name)?));
         if self.output.is_structured() {
             self.output.print(&explanation)?;
         } else {
@@ -154,20 +177,57 @@ impl ExplainCommand {
         }
     }
 
-    fn print(&self, explanation: &Explanation) -> Result<(), CommandError> {
-        if self.output.is_structured() {
-            self.output.print(explanation)
-        } else {
-            print::text(&explanation.to_string())
-        }
-    }
-
     async fn reference(&self, registries: &Registries) -> Result<(Application, Reference), CommandError> {
         let application = self.consumer.application(&registries.to_urls()?).await?;
         // An empty provider list is a valid answer here.
         let reference = self.consumer.refer(&application, false)?.check(false).await?;
         Ok((application, self.consumer.add_attachments(reference)))
     }
+}
+
+/// Converts the server's answer, so that it prints like an explanation of the SDK.
+fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Explanation {
+    let text = |setting: TextSetting| SourcedValue::new(setting.value, setting.origin);
+    let number = |setting: NumberSetting| SourcedValue::new(setting.value, setting.origin);
+    let stages = answer.stages.into_iter().map(|stage| ExplainStage {
+        name: stage.name,
+        rule: stage.rule,
+        before: stage.before,
+        after: stage.after,
+        removed: stage.removed.into_iter().map(Into::into).collect(),
+    });
+    let candidates = answer.candidates.into_iter().map(|candidate| ExplainedCandidate {
+        address: candidate.address.into(),
+        weight: candidate.weight,
+        full_weight: candidate.full_weight,
+        probability: candidate.probability,
+        note: candidate.note,
+    });
+    let site_notes = answer.site_reasons.into_iter().map(|reason| reason.text);
+    let ConsumerName { application, host } = answer.caller;
+    Explanation {
+        call,
+        consumer: format!("{application} at {}", if host.is_empty() { "any host" } else { &host }),
+        registry,
+        registered: answer.registered,
+        stages: stages.collect(),
+        candidates: candidates.collect(),
+        loadbalance: text(answer.loadbalance),
+        cluster: text(answer.cluster),
+        retries: number(answer.retries),
+        timeout: number(answer.timeout),
+        mock: answer.mock.map(text),
+        notes: answer.notes.into_iter().chain(site_notes).collect(),
+        no_provider_reason: answer.no_provider_reason,
+        unknown_method: None,
+    }
+}
+
+fn no_provider(reason: String, hint: Option<String>) -> CommandError {
+    not_found(match hint {
+        Some(hint) => format!("{reason}; {hint}"),
+        None => reason,
+    })
 }
 
 fn print_name_explanation(explanation: &NameExplanation) -> Result<(), CommandError> {

@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use orana_core::registry::empty_parameter_note;
 use orana_core::{Category, ServiceKey, escape_control};
 use orana_discovery::backend::ConnectionStatus;
 use orana_discovery::{Notification, Registry, ServiceQuery, Subscription, discovery};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
-use crate::discovery::instance::{ServiceInstance, empty_parameter_note};
+use crate::discovery::instance::ServiceInstance;
 use crate::discovery::registry::{Registries, ServiceArgs, block_on, query_url};
 use crate::discovery::server_service::ListSource;
 use crate::failure::{CommandError, FailureKind};

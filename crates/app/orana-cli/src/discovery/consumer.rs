@@ -11,7 +11,8 @@ use orana::config::Layers;
 use orana::consumer::ReferenceBuilder;
 use orana::{Application, Reference, SetupError};
 use orana_api::explain::ExplainCall;
-use orana_core::{ServiceKey, ServiceUrl, mask_credentials};
+use orana_core::registry::ServiceSelector;
+use orana_core::{ServiceKey, ServiceUrl, mask_credentials, percent};
 use tokio::time::timeout;
 
 use crate::args::provider_tls_args::ProviderTlsArgs;
@@ -40,9 +41,9 @@ pub(crate) struct ConsumerArgs {
     /// Call attachment, such as dubbo.tag=canary; can be repeated
     #[arg(long, value_name = "NAME=TEXT", value_parser = parse_pair)]
     attachment: Vec<(String, String)>,
-    /// Calling application, as NAME or NAME@HOST
-    #[arg(long, value_name = "NAME", default_value = "orana-cli")]
-    application: String,
+    /// Calling application, as NAME or NAME@HOST [default: orana-cli; for `explain`, a registered consumer]
+    #[arg(long, value_name = "NAME")]
+    application: Option<String>,
     /// Address of the calling host [default: the local address used to reach the registry]
     #[arg(long, value_name = "ADDRESS")]
     host: Option<String>,
@@ -71,20 +72,43 @@ impl ConsumerArgs {
 
     /// The name and the host of the calling application.
     pub(crate) fn caller(&self) -> (&str, Option<&str>) {
-        match self.application.rsplit_once('@') {
+        let application = self.application.as_deref().unwrap_or("orana-cli");
+        match application.rsplit_once('@') {
             Some((name, host)) => (name, self.host.as_deref().or(Some(host))),
-            None => (&self.application, self.host.as_deref().or(self.default_host.as_deref())),
+            None => (application, self.host.as_deref().or(self.default_host.as_deref())),
         }
     }
 
-    /// Asks the server where a call goes in a namespace. `unsupported` are the given options of the command that this
-    /// cannot honor.
-    pub(crate) fn explain_request(
-        &self,
-        namespace: &str,
-        method: &str,
-        unsupported: &[(&str, bool)],
-    ) -> Result<ExplainCall, CommandError> {
+    /// Whether the server can explain the calls of this consumer. It knows one service at a time, and its own rules.
+    pub(crate) fn is_known_to_server(&self) -> bool {
+        self.config_center.is_none() && ServiceSelector::new(self.service()).is_exact()
+    }
+
+    /// Asks the server where a call goes in a namespace. Without `--application`, it is a call of `default_application`,
+    /// or of any registered consumer if that is empty.
+    pub(crate) fn explain_request(&self, namespace: &str, method: &str, default_application: &str) -> ExplainCall {
+        let key = self.service();
+        let parts = [Some(key.interface()), key.version(), key.group()];
+        let (name, host) = self.caller();
+        let name = if self.application.is_some() {
+            name
+        } else {
+            default_application
+        };
+        ExplainCall {
+            id: parts.map(Option::unwrap_or_default).join(":"),
+            namespace: Some(namespace.to_owned()),
+            group: self.name.registry_group.clone(),
+            consumer: Some(host.map_or_else(|| name.to_owned(), |host| format!("{name}@{host}"))),
+            method: Some(method.to_owned()),
+            arguments: None,
+            attachments: query_string(&self.attachment),
+            parameters: query_string(&self.parameter),
+        }
+    }
+
+    /// Fails if an option was given that a call through the server cannot honor. `unsupported` are those of the command.
+    pub(crate) fn check_via_server(&self, unsupported: &[(&str, bool)]) -> Result<(), CommandError> {
         let own = [
             ("--parameter", !self.parameter.is_empty()),
             ("--attachment", !self.attachment.is_empty()),
@@ -95,18 +119,7 @@ impl ConsumerArgs {
             let message = format!("`{option}` cannot be used with `--via-server`");
             return Err(CommandError::new(FailureKind::Usage, message));
         }
-        let key = self.service();
-        let parts = [Some(key.interface()), key.version(), key.group()];
-        Ok(ExplainCall {
-            id: parts.map(Option::unwrap_or_default).join(":"),
-            namespace: Some(namespace.to_owned()),
-            group: self.name.registry_group.clone(),
-            consumer: Some(match self.caller() {
-                (name, Some(host)) => format!("{name}@{host}"),
-                (name, None) => name.to_owned(),
-            }),
-            method: Some(method.to_owned()),
-        })
+        Ok(())
     }
 
     /// Creates the application of the consumer, which is not registered. The properties of the config
@@ -214,6 +227,13 @@ impl TypedValueParser for ConfigCenterParser {
         })?;
         Ok(for_one_command(&url))
     }
+}
+
+fn query_string(pairs: &[(String, String)]) -> Option<String> {
+    let encoded = pairs
+        .iter()
+        .map(|(name, text)| format!("{}={}", percent::encode(name), percent::encode(text)));
+    (!pairs.is_empty()).then(|| Vec::from_iter(encoded).join("&"))
 }
 
 /// Parses `NAME=TEXT`.

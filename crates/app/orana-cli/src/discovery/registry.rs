@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::future::LocalBoxFuture;
 use orana::ErrorCode;
+use orana_core::registry::empty_parameter_note;
 use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl, UrlError, mask_credentials};
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
 use serde::Serialize;
@@ -19,7 +20,7 @@ use crate::args::server_args::IDLE_TIMEOUT;
 use crate::args::service_name::ServiceName;
 use crate::args::source_args::SourceArgs;
 use crate::discovery::disabled_providers::mark_disabled;
-use crate::discovery::instance::{ServiceInstance, empty_parameter_note};
+use crate::discovery::instance::ServiceInstance;
 use crate::discovery::query_results::{
     RegistryResult, RegistryStatus, check_all_answered, check_complete, print_tables, query_all, query_applications,
 };

@@ -34,12 +34,12 @@ struct Registrations {
     /// Keeps the URLs registered.
     registered: Vec<Registration>,
     url: String,
-    _server: Server,
+    server: Server,
 }
 
 impl Registrations {
     fn start(name: &str) -> Registrations {
-        let server = Server::start(name, &["--http", "off"]);
+        let server = Server::start(name, &["--http", "127.0.0.1:0"]);
         let url = format!("zookeeper://{}", server.address("zookeeper"));
         let runtime = Runtime::new().expect("a runtime");
         let parsed = ServiceUrl::parse(&format!("{url}?file-cache=false")).expect("a url");
@@ -56,7 +56,7 @@ impl Registrations {
             config_center,
             registered: Vec::new(),
             url,
-            _server: server,
+            server,
         }
     }
 
@@ -336,6 +336,53 @@ fn the_command_line_is_stronger_than_properties_of_the_config_center() {
         "the registered provider is found: {out}"
     );
     assert!(out.contains("4321 ms"), "other properties apply: {out}");
+}
+
+#[test]
+fn the_server_explains_a_call_with_the_settings_of_the_real_consumer() {
+    let mut registrations = Registrations::start("governance-consumer");
+    for entry in [
+        "dubbo://127.9.0.1:20880/com.a.Stock?application=stock&methods=find&region=east",
+        "dubbo://127.9.0.2:20880/com.a.Stock?application=stock&methods=find&region=west&dubbo.tag=gray",
+        "consumer://127.9.1.1/com.a.Stock?application=shop&category=consumers&side=consumer&timeout=300",
+    ] {
+        registrations.register(&url(entry));
+    }
+    registrations.publish(
+        "dubbo",
+        "dubbo.properties",
+        "dubbo.consumer.timeout=4321\ndubbo.consumer.retries=1\n",
+    );
+    registrations.publish("batch", "dubbo.properties", "dubbo.consumer.retries=7\n");
+    let route = "force: true\nconditions: [ 'arguments[0] = vip => region = nowhere' ]\n";
+    registrations.publish("dubbo", "com.a.Stock::.condition-router", route);
+    let explain = |options: &str| {
+        let server = registrations.server.address("http");
+        let line = format!("explain com.a.Stock --method find -o json --server {server} {options}");
+        let (_, out, error) = orana(&Vec::from_iter(line.split_whitespace()));
+        serde_json::from_str::<Value>(&out).expect(&error)
+    };
+    for (options, pointer, expected) in [
+        ("", "/timeout/value", Value::from(300)),
+        ("--application shop --host 127.9.1.9", "/timeout/value", 300.into()),
+        ("--application shop --parameter timeout=50", "/timeout/value", 50.into()),
+        ("--application batch", "/timeout/value", 4321.into()),
+        ("--application batch", "/retries/value", 7.into()),
+        ("", "/candidates/0/address", "127.9.0.1:20880".into()),
+        (
+            "--attachment dubbo.tag=gray",
+            "/candidates/0/address",
+            "127.9.0.2:20880".into(),
+        ),
+        (r#"--args ["vip"]"#, "/candidates", Value::Array(Vec::new())),
+    ] {
+        let explanation = explain(options);
+        assert_eq!(
+            explanation.pointer(pointer),
+            Some(&expected),
+            "{options}: {explanation}"
+        );
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use orana::explain::{Explanation, RegistrySnapshot};
+use orana::explain::{Explanation, RegistrySnapshot, SampleCall};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers, UnevaluatedReason};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
@@ -95,11 +95,24 @@ impl CallOutcome<'_> {
     }
 }
 
+/// Explains a call without arguments and attachments.
 pub(super) async fn explain(
     registry: &RegistrySnapshot<'_>,
     consumer: &RoutedConsumer,
     method: &str,
 ) -> ApiResult<Explanation> {
+    let call = SampleCall {
+        method,
+        ..SampleCall::default()
+    };
+    explain_call(registry, consumer, call).await.map_err(ApiError::internal)
+}
+
+pub(super) async fn explain_call(
+    registry: &RegistrySnapshot<'_>,
+    consumer: &RoutedConsumer,
+    call: SampleCall<'_>,
+) -> orana::Result<Explanation> {
     // Dubbo changes these parameters when it registers the URL of a consumer.
     let host = consumer.url.host().unwrap_or_default();
     let url = consumer
@@ -110,8 +123,8 @@ pub(super) async fn explain(
         .set_if_absent("register.ip", host)
         .build();
     match consumer.wildcard_subject() {
-        Some(subject) => explain_wildcard_call(registry, &url, &subject, method).await,
-        None => registry.explain(&url, method).await.map_err(ApiError::internal),
+        Some(subject) => explain_wildcard_call(registry, &url, &subject, call).await,
+        None => registry.explain(&url, call).await,
     }
 }
 
@@ -122,8 +135,8 @@ async fn explain_wildcard_call(
     registry: &RegistrySnapshot<'_>,
     consumer: &ServiceUrl,
     wildcard_subject: &str,
-    method: &str,
-) -> ApiResult<Explanation> {
+    call: SampleCall<'_>,
+) -> orana::Result<Explanation> {
     let service_subject = rule_subject(&registry.service);
     let document = |key: &str| {
         let (subject, kind) = rule_subject_of(key);
@@ -140,7 +153,7 @@ async fn explain_wildcard_call(
         rule_urls: registry.rule_urls.clone(),
         document: &document,
     };
-    let mut explanation = view.explain(consumer, method).await.map_err(ApiError::internal)?;
+    let mut explanation = view.explain(consumer, call).await?;
     explanation.notes.push(format!(
         "this is an estimate: the consumer asks for `{wildcard_subject}`, so it may also call other services, and its \
          client may read service rules only under that name"

@@ -3,35 +3,80 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use orana::explain::Explanation;
+use orana::explain::{Explanation, SampleCall};
+use orana::json;
 use orana_access::{AccessDenied, Caller};
 use orana_api::explain::{
     CallCandidate, CallExplanation, ExplainCall, GetServiceUrls, NumberSetting, RoutingStage, RoutingStageKind,
     ServiceUrls, SettingSource, TextSetting,
 };
 use orana_api::message;
-use orana_catalog::Instance;
-use orana_core::Address;
+use orana_catalog::{Access, ConfigId, Instance, View};
+use orana_core::registry::empty_parameter_note;
+use orana_core::{Address, NamespaceId};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::{mask_url, sees_service_secrets};
 use orana_member::wall_time;
 use orana_transport::{ApiError, ApiResult};
+use orana_wire::hessian::Value;
 
 use super::clause_origins::ServiceClauses;
 use super::dry_run;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use crate::Traffic;
 
-/// The registered consumer with this name or application, or else one that stands in.
-fn find_consumer(service: &RoutedService, wanted: Option<&str>) -> RoutedConsumer {
-    let is_wanted = |consumer: &&RoutedConsumer| {
-        wanted.is_none_or(|wanted| {
-            consumer.name == wanted || describe_consumer_name(&consumer.name).application == wanted
-        })
-    };
-    let registered = service.consumers.iter().find(is_wanted).cloned();
-    registered.unwrap_or_else(|| service.assumed_consumer(wanted.unwrap_or("any")))
+/// The config from which Dubbo applications read their settings: in the group `dubbo` for all, and in its own group for
+/// each application.
+const PROPERTIES_DATA_ID: &str = "dubbo.properties";
+
+/// The registered consumer that `wanted` names, as `APPLICATION`, `APPLICATION@HOST` or `@HOST`. On another host, an
+/// application has the settings of its registered consumers. Otherwise a consumer stands in.
+fn find_consumer(service: &RoutedService, wanted: &str) -> RoutedConsumer {
+    // The name of an application can contain `@`.
+    let is_application = service.consumers.iter().any(|one| one.application() == wanted);
+    let (application, host) = wanted
+        .rsplit_once('@')
+        .filter(|_| !is_application)
+        .unwrap_or((wanted, ""));
+    let mut of_application = service
+        .consumers
+        .iter()
+        .filter(|one| application.is_empty() || one.application() == application);
+    let on_host = of_application
+        .clone()
+        .find(|one| host.is_empty() || describe_consumer_name(&one.name).host == host);
+    match (on_host, of_application.next()) {
+        (Some(registered), _) => registered.clone(),
+        (None, Some(elsewhere)) if !application.is_empty() => RoutedConsumer {
+            name: wanted.to_owned(),
+            url: elsewhere.url.edit().host(host).remove("register.ip").build(),
+            ..elsewhere.clone()
+        },
+        _ if application.is_empty() => service.assumed_consumer(&format!("any{wanted}")),
+        _ => service.assumed_consumer(wanted),
+    }
+}
+
+/// Parses a field that holds a query string.
+fn parse_pairs(field: &str, text: Option<&str>) -> ApiResult<Vec<(String, String)>> {
+    serde_urlencoded::from_str(text.unwrap_or_default()).map_err(|_| ApiError::field(field, "expected `NAME=VALUE&…`"))
+}
+
+fn parse_arguments(text: Option<&str>) -> ApiResult<Vec<Value>> {
+    let parsed = json::to_value(text.unwrap_or("[]"), "java.lang.Object");
+    let parsed = parsed.map_err(|error| ApiError::field("arguments", error.to_string()))?;
+    Ok(parsed
+        .as_list()
+        .map_or_else(|| vec![parsed.clone()], |list| list.items.clone()))
+}
+
+/// The `dubbo.properties` in a group, if it exists and the caller may read it.
+fn read_properties(view: &View, caller: &Caller, namespace: &NamespaceId, group: &str) -> Option<String> {
+    let id = ConfigId::new(namespace, group, PROPERTIES_DATA_ID).ok()?;
+    view.check_config(caller, &id, Access::Read).ok()?;
+    let config = view.config(&id).ok()?;
+    Some(String::from_utf8_lossy(config.version()?.content.as_bytes()).into_owned())
 }
 
 /// The SDK gives the origin of a setting in words.
@@ -39,8 +84,8 @@ fn source_of(origin: &str) -> SettingSource {
     match origin.split(' ').next() {
         Some("override") => SettingSource::Rule,
         Some("provider") => SettingSource::Provider,
-        Some("consumer") => SettingSource::Consumer,
-        _ => SettingSource::Default,
+        Some("default") => SettingSource::Default,
+        _ => SettingSource::Consumer,
     }
 }
 
@@ -82,7 +127,9 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
         address: Address::parse(&candidate.address).to_string(),
         site: None,
         weight: candidate.weight,
+        full_weight: candidate.full_weight,
         probability: candidate.probability,
+        note: candidate.note.clone(),
     });
     let [loadbalance, cluster] = [explanation.loadbalance, explanation.cluster].map(|setting| TextSetting {
         source: source_of(&setting.origin),
@@ -157,15 +204,42 @@ impl Traffic {
             return Err(not_a_dubbo_interface());
         };
         let sites = self.sites.service_sites(caller, &view, &service).await?;
-        let consumer = find_consumer(&routed, request.consumer.as_deref());
+        let mut consumer = find_consumer(&routed, request.consumer.as_deref().unwrap_or_default());
+        let parameters = parse_pairs("parameters", request.parameters.as_deref())?;
+        let parameters = parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        consumer.url = consumer.url.edit().extend(parameters).build();
+        let [global_properties, application_properties] =
+            ["dubbo", consumer.application()].map(|group| read_properties(&view, caller, &service.id.namespace, group));
         let rules = book.texts(&service.id.namespace);
-        let registry = routed.registry(&rules);
+        let mut registry = routed.registry(&rules);
+        let notes = Vec::from_iter(
+            registry
+                .providers
+                .iter()
+                .filter_map(|url| empty_parameter_note(url, &routed.key)),
+        );
+        registry
+            .providers
+            .retain(|url| empty_parameter_note(url, &routed.key).is_none());
         let first_method = registry
             .providers
             .first()
             .and_then(|provider| provider.list("methods").next());
         let method = request.method.as_deref().or(first_method).unwrap_or("any");
-        let explanation = dry_run::explain(&registry, &consumer, method).await?;
+        let call = SampleCall {
+            method,
+            arguments: &parse_arguments(request.arguments.as_deref())?,
+            attachments: &parse_pairs("attachments", request.attachments.as_deref())?,
+            global_properties: global_properties.as_deref(),
+            application_properties: application_properties.as_deref(),
+        };
+        let explanation = dry_run::explain_call(&registry, &consumer, call).await;
+        let mut explanation = explanation.map_err(ApiError::internal)?;
+        explanation.notes.extend(notes);
+        if !service.mapped_providers.is_empty() {
+            let note = "some providers registered only their application, so their interface parameters are unknown";
+            explanation.notes.push(note.to_owned());
+        }
         let call = ExplainedCall {
             consumer: consumer.name,
             method: method.to_owned(),
@@ -194,8 +268,27 @@ mod tests {
         let subscriber = service.assumed_consumer("@shop/web@10.0.1.7");
         service.consumers.push(subscriber);
 
-        let found = find_consumer(&service, Some("@shop/web"));
+        let found = find_consumer(&service, "@shop/web");
         assert_eq!(found.name, "@shop/web@10.0.1.7");
         assert_eq!(found.url.parameter("application"), Some("@shop/web"));
+    }
+
+    #[test]
+    fn a_consumer_is_found_by_application_and_host() {
+        let mut service = RoutedService::example(1, 2);
+        for consumer in &mut service.consumers {
+            consumer.url = consumer.url.edit().set("timeout", "300").build();
+        }
+        for (wanted, name, timeout) in [
+            ("", "web@10.0.1.1", Some("300")),
+            ("web", "web@10.0.1.1", Some("300")),
+            ("@10.0.1.2", "web@10.0.1.2", Some("300")),
+            ("web@10.0.1.9", "web@10.0.1.9", Some("300")),
+            ("@10.0.1.9", "any@10.0.1.9", None),
+            ("batch", "batch", None),
+        ] {
+            let found = find_consumer(&service, wanted);
+            assert_eq!((&*found.name, found.url.parameter("timeout")), (name, timeout));
+        }
     }
 }

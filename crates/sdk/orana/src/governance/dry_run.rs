@@ -13,9 +13,11 @@ use orana_routing::explain::{ExplainRequest, Explanation, SourcedValue};
 use orana_routing::load_balance::LoadBalancers;
 use orana_routing::{ClusterInvoker, Configurator, Directory, DirectoryOptions, EpochMillis};
 use orana_rpc::{ProtocolConnector, encode_values};
+use orana_wire::hessian::Value;
 
 use super::{ActiveOverrides, CodeRules, ConsumerRules, RuleChange, RuleDocumentKind};
 use crate::Result;
+use crate::config::{CodeSettings, ConfigError, Configuration, ExternalScope, Layers, Settings};
 use crate::explain::OfflineConnector;
 
 /// The directory opens no connections, so only a stalled runtime reaches this limit.
@@ -31,6 +33,38 @@ pub struct RegistrySnapshot<'a> {
     pub rule_urls: Vec<ServiceUrl>,
     /// Returns the rule document with this key.
     pub document: &'a (dyn Fn(&str) -> Option<Arc<str>> + Sync),
+}
+
+/// A call that [`RegistrySnapshot::explain`] traces.
+#[derive(Clone, Copy, Default)]
+pub struct SampleCall<'a> {
+    /// The name of the method.
+    pub method: &'a str,
+    /// Its arguments, for rules that depend on them.
+    pub arguments: &'a [Value],
+    /// Its attachments, as names and values.
+    pub attachments: &'a [(String, String)],
+    /// The `dubbo.properties` for all applications. It supplies the parameters that the consumer's URL lacks.
+    pub global_properties: Option<&'a str>,
+    /// The `dubbo.properties` for the consumer's application, which take precedence over the global ones.
+    pub application_properties: Option<&'a str>,
+}
+
+impl SampleCall<'_> {
+    /// The settings that the properties give to a reference.
+    fn settings(&self, service: &ServiceKey) -> Result<Settings, ConfigError> {
+        if self.global_properties.is_none() && self.application_properties.is_none() {
+            return Ok(Settings::default());
+        }
+        let mut layers = Layers::new();
+        for (scope, text) in [
+            (ExternalScope::Global, self.global_properties),
+            (ExternalScope::Application, self.application_properties),
+        ] {
+            layers = layers.external(scope, "dubbo.properties", text.unwrap_or_default())?;
+        }
+        Ok(Configuration::load(layers)?.reference(service.interface(), &[], &CodeSettings::default()))
+    }
 }
 
 impl RegistrySnapshot<'_> {
@@ -72,12 +106,24 @@ impl RegistrySnapshot<'_> {
         self.providers = self.providers.iter().map(configure).collect();
     }
 
-    /// Explains a call without arguments by the consumer with this URL, as
+    /// Explains a call by the consumer with this URL, as
     /// [`Reference::explain`](crate::Reference::explain) would in its process.
     ///
     /// # Errors
     /// If the call cannot be encoded.
-    pub async fn explain(&self, consumer: &ServiceUrl, method: &str) -> Result<Explanation> {
+    pub async fn explain(&self, consumer: &ServiceUrl, call: SampleCall<'_>) -> Result<Explanation> {
+        // The error is left out, because it can quote a secret.
+        let (settings, note) = match call.settings(&self.service) {
+            Ok(settings) => (settings, None),
+            Err(_) => (
+                Settings::default(),
+                Some("`dubbo.properties` is ignored, because it is invalid".to_owned()),
+            ),
+        };
+        let is_supplied = |key: &str| consumer.parameter(key).is_none() && !matches!(key, "group" | "version");
+        let setting_origin = |key: &str| Some(settings.get(key).filter(|_| is_supplied(key))?.origin.to_string());
+        let supplied = settings.parameters().filter(|(key, _)| is_supplied(key));
+        let consumer = &consumer.edit().extend(supplied).build();
         let mut rules = ConsumerRules::new(consumer.host().unwrap_or_default(), CodeRules::default());
         let of_provider = self
             .providers
@@ -110,20 +156,26 @@ impl RegistrySnapshot<'_> {
         directory.set_governance(rules.governance());
         directory.notify(self.providers.as_slice().into());
         let _ = tokio::time::timeout(SETTLE_TIMEOUT, directory.settled()).await;
-        let invocation = Invocation::new(
-            Arc::new(ServiceMethod::new(self.service.clone(), method, "")),
-            encode_values(&[])?,
+        let mut invocation = Invocation::new(
+            Arc::new(ServiceMethod::new(self.service.clone(), call.method, "")),
+            encode_values(call.arguments)?,
         );
-        let strategy = consumer
-            .parameter("cluster")
-            .map(|name| SourcedValue::new(name.to_owned(), "consumer"));
+        for (name, value) in call.attachments {
+            invocation.attachments.set(name.as_str(), value.as_str());
+        }
+        let strategy = consumer.parameter("cluster").map(|name| {
+            let origin = setting_origin("cluster").unwrap_or_else(|| "consumer".to_owned());
+            SourcedValue::new(name.to_owned(), origin)
+        });
         let invoker = ClusterInvoker::new(directory, LoadBalancers::new(), Box::new(FailfastCluster));
-        Ok(invoker.explain(&ExplainRequest {
+        let mut explanation = invoker.explain(&ExplainRequest {
             invocation: &invocation,
             now: EpochMillis::now(),
             cluster: strategy.unwrap_or_else(|| SourcedValue::with_default(cluster::DEFAULT.to_owned())),
-            setting_origin: &|_| None,
+            setting_origin: &setting_origin,
             opens_connections: false,
-        }))
+        });
+        explanation.notes.extend(note);
+        Ok(explanation)
     }
 }

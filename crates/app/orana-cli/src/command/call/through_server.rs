@@ -14,7 +14,10 @@ impl CallCommand {
     pub(super) fn call_through_server(&self, namespace: &str) -> Result<(), CommandError> {
         let server = &self.source.server;
         let unsupported = [("--times", self.times > 1), ("--retries", self.retries > 0)];
-        let question = self.consumer.explain_request(namespace, &self.method, &unsupported)?;
+        self.consumer.check_via_server(&unsupported)?;
+        let question = self
+            .consumer
+            .explain_request(namespace, &self.method, self.consumer.caller().0);
         let route = server.send(&question)?;
         if let Some(reason) = route.no_provider_reason {
             return Err(CommandError::new(FailureKind::NotFound, reason));
