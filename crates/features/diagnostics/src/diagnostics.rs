@@ -18,7 +18,7 @@ use crate::clients::{RevisionClock, SurveyCache};
 use crate::events::DeliveryTracker;
 use crate::inventory::{EvaluationCache, HealthCache, TrendHistory};
 use crate::last_changes::LastChanges;
-use crate::metric_history::{ProtocolReport, SampleRing};
+use crate::metric_history::{MetricSamples, ProtocolReport};
 use crate::server_problems::ProblemStarts;
 
 /// What the self-check and the overview need to know about the server's settings.
@@ -65,7 +65,7 @@ pub struct Diagnostics {
     pub(crate) features: Features,
     pub(crate) settings: DiagnosticsSettings,
     pub(crate) protocol_load: ProtocolLoad,
-    pub(crate) samples: SampleRing,
+    pub(crate) samples: MetricSamples,
     pub(crate) trends: TrendHistory,
     pub(crate) problem_starts: ProblemStarts,
     pub(crate) surveys: SurveyCache,
@@ -94,8 +94,8 @@ impl Diagnostics {
             features,
             settings,
             protocol_load,
-            samples: SampleRing::default(),
-            trends: TrendHistory::default(),
+            samples: MetricSamples::new(),
+            trends: TrendHistory::new(),
             problem_starts: ProblemStarts::default(),
             surveys: SurveyCache::default(),
             revision_clock: RevisionClock::default(),

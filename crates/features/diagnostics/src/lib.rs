@@ -19,6 +19,7 @@ mod last_changes;
 mod members;
 mod metric_history;
 mod routes;
+mod sample_ring;
 mod self_check;
 mod server_problems;
 mod service_metrics;

@@ -1,6 +1,6 @@
 //! The main series of `/metrics` in the last hour, for the charts of the console. Each member keeps its own in memory.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use orana_api::cluster::{GetMetricHistory, MemberLoad, MetricHistory, MetricSamp
 use orana_api::{ProblemCode, message};
 use orana_core::Timestamp;
 use orana_kernel::Blocking;
-use orana_member::panic_policy::Mutex;
 use orana_member::{DurationCounts, MemberQuery, QueryEncoding, wall_time};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
 use crate::Diagnostics;
+use crate::sample_ring::SampleRing;
 
 const STEP: Duration = Duration::from_secs(10);
 /// One hour.
@@ -43,8 +43,7 @@ pub struct ProtocolTraffic {
 }
 
 /// The samples of this member, the oldest one first.
-#[derive(Default)]
-pub(crate) struct SampleRing(Mutex<VecDeque<MetricSample>>);
+pub(crate) type MetricSamples = SampleRing<MetricSample, MAX_SAMPLES>;
 
 /// The counters of this member at one time.
 #[derive(Clone, Default)]
@@ -64,16 +63,6 @@ impl MemberQuery for HistoryQuery {
     const NAME: &'static str = "metric-history";
     const ENCODING: QueryEncoding = QueryEncoding::Json;
     type Answer = Option<MetricHistory>;
-}
-
-impl SampleRing {
-    fn push(&self, sample: MetricSample) {
-        let mut samples = self.0.lock();
-        if samples.len() == MAX_SAMPLES {
-            samples.pop_front();
-        }
-        samples.push_back(sample);
-    }
 }
 
 /// `elapsed` is the time between both readings.
@@ -123,7 +112,7 @@ impl Diagnostics {
         MetricHistory {
             member: self.kernel.members().own_status().member.to_string(),
             step_ms: STEP.as_millis() as u64,
-            samples: self.samples.0.lock().iter().cloned().collect(),
+            samples: self.samples.samples().into_iter().map(Arc::unwrap_or_clone).collect(),
         }
     }
 
@@ -184,18 +173,5 @@ mod tests {
         assert_eq!(sample.requests, 5.0, "a counter that was reset adds nothing");
         assert!(sample.flush_p99_ms.is_some_and(|millis| millis <= 5.0));
         assert_eq!(sample.commit_p99_ms, None);
-    }
-
-    #[test]
-    fn the_ring_forgets_its_oldest_sample() {
-        let ring = SampleRing::default();
-        for at in 0..=MAX_SAMPLES as i64 {
-            ring.push(MetricSample {
-                at: Timestamp::from_millis(at),
-                ..MetricSample::default()
-            });
-        }
-        let samples = ring.0.lock();
-        assert_eq!((samples.len(), samples[0].at), (MAX_SAMPLES, Timestamp::from_millis(1)));
     }
 }

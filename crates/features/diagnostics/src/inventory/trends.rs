@@ -3,33 +3,32 @@
 //! Every member samples the whole cluster and keeps the samples in memory, so that they survive the failure of another
 //! member.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::overview::{NamespaceSample, OpenProblemKind, TREND_STEP};
 use orana_core::Timestamp;
 use orana_kernel::{Blocking, SystemCaller};
-use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 
 use super::applications::count_instances;
 use super::problem_report::ProblemReport;
 use crate::Diagnostics;
+use crate::sample_ring::SampleRing;
 
 /// Lets the clients of a restarted server reconnect.
 const FIRST_SAMPLE_DELAY: Duration = Duration::from_secs(15);
 const MAX_SAMPLES: usize = 60;
 
 /// The totals of all namespaces at one time.
-pub(super) struct RegistrySample {
+pub(crate) struct RegistrySample {
     at: Timestamp,
     by_namespace: BTreeMap<String, NamespaceSample>,
 }
 
 /// The oldest sample comes first.
-#[derive(Default)]
-pub(crate) struct TrendHistory(Mutex<VecDeque<RegistrySample>>);
+pub(crate) type TrendHistory = SampleRing<RegistrySample, MAX_SAMPLES>;
 
 impl RegistrySample {
     /// Blocks.
@@ -68,19 +67,14 @@ impl RegistrySample {
 }
 
 impl TrendHistory {
-    fn push(&self, sample: RegistrySample) {
-        let mut samples = self.0.lock();
-        if samples.len() == MAX_SAMPLES {
-            samples.pop_front();
-        }
-        samples.push_back(sample);
-    }
-
     /// The samples of one namespace, followed by `current`.
     pub(super) fn of_namespace(&self, namespace: &str, current: &RegistrySample) -> Vec<NamespaceSample> {
-        let samples = self.0.lock();
-        let all = samples.iter().filter(|sample| sample.at < current.at).chain([current]);
-        all.map(|sample| sample.of_namespace(namespace)).collect()
+        let samples = self.samples();
+        let earlier = samples.iter().map(Arc::as_ref).filter(|sample| sample.at < current.at);
+        earlier
+            .chain([current])
+            .map(|sample| sample.of_namespace(namespace))
+            .collect()
     }
 }
 
