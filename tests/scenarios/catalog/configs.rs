@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use orana_api::changes::ListAudit;
-use orana_api::configs::{ConfigPath, GetConfig, ListVersions, PutConfig};
+use orana_api::configs::{ConfigName, GetConfig, ListVersions, PutConfig};
 use orana_tests::clients::admin_client::ensure_fields;
 use orana_tests::clients::protocol_clients::{HOST, ProtocolClients};
 use orana_tests::clients::raw_client::RawClient;
@@ -37,7 +37,7 @@ fn read_through_nacos(clients: &ProtocolClients, group: &str, key: &str) -> Resu
 fn read_through_api(clients: &ProtocolClients, group: &str, key: &str) -> Result<String> {
     Ok(clients
         .operate(&GetConfig {
-            config: ConfigPath::new("public", group, key),
+            config: ConfigName::new("public", group, key),
         })?
         .content
         .display()
@@ -62,7 +62,7 @@ fn nacos_and_the_api_have_one_configuration_and_one_history() {
         ensure!(
             read_through_api(clients, "G", "a___b")? == "first" && read_through_api(clients, "G", "a$b")? == "first"
         );
-        let config = ConfigPath::new("public", "G", "a___b");
+        let config = ConfigName::new("public", "G", "a___b");
         clients.operate(&PutConfig {
             config: config.clone(),
             content: "second".into(),

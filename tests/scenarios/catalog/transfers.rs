@@ -93,7 +93,7 @@ fn import_and_clone_have_a_plan_three_policies_one_entry_and_one_undo() {
             send(412, json!({"policy": "overwrite", "planned_at": 1}))?;
             let overwritten = send(200, json!({"policy": "overwrite", "reason": "release"}))?;
             ensure!(text(&api, "dev", "changed")?.as_deref() == Some("password: one\n"));
-            let entry = &api.get("changes?namespace=dev")?["changes"][0];
+            let entry = &api.get("audit?configs=true&namespace=dev")?["entries"][0];
             ensure_fields(entry, json!({"action": action, "reason": "release"}))?;
             ensure!(entry["configs"].as_array().map(Vec::len) == Some(2), "{entry}");
             ensure!(send(200, json!({}))?["id"].is_null());
@@ -128,7 +128,10 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
             "skipped": [{"path": "../escape", "reason": "name"}, {"reason": "generated"}],
         });
         ensure_fields(&import(200, files)?, expected)?;
-        ensure_fields(&api.get("rules/shop.tag-router")?, json!({"content": RULE}))?;
+        ensure_fields(
+            &api.get("configs/public/dubbo/shop.tag-router")?,
+            json!({"content": RULE}),
+        )?;
 
         import(422, vec![file("README", "a")])?;
         let large = "a".repeat(6 << 20);

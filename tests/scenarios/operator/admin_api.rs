@@ -273,8 +273,8 @@ fn check_changes(api: &AdminClient, tree: &TreeClient) -> Result<()> {
     has_rule(true)?;
     wait_for(
         api,
-        "changes",
-        json!({"changes": [{"action": "timeout", "reason": "slow database"}]}),
+        "audit?configs=true",
+        json!({"entries": [{"action": "timeout", "reason": "slow database"}]}),
     )?;
     api.command(&format!("undo {}", change["revision"]))?;
     has_rule(false)?;
@@ -308,7 +308,11 @@ fn check_texts(api: &AdminClient, tree: &TreeClient) -> Result<()> {
     wait_for(api, &format!("{path}/versions"), versions)?;
     wait_for(api, &format!("{path}/versions/1"), json!({"content": "size=1\n"}))?;
     api.with("If-None-Match: *")
-        .expect(422, "PUT /v1/rules/web.condition-router", "conditions: [")
+        .expect(
+            422,
+            "PUT /v1/configs/public/dubbo/web.condition-router",
+            "conditions: [",
+        )
         .map(drop)
 }
 

@@ -160,7 +160,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
 
         let written = api.expect(201, "PUT /v1/configs/public/G/b.json?if_none_match=*", "{")?;
         ensure_fields(&written, json!({"validation_warnings": [{"code": "invalid-syntax"}]}))?;
-        let rule = "PUT /v1/rules/b.tag-router?if_none_match=*";
+        let rule = "PUT /v1/configs/public/dubbo/b.tag-router?if_none_match=*";
         api.expect(422, rule, "tags: [")?;
         api.expect(201, &format!("{rule}&force=true"), "tags: [").map(drop)
     });

@@ -152,7 +152,7 @@ fn configs_are_filtered_deleted_together_and_restored() {
         )?;
 
         let versions = format!("{CONFIG}/versions");
-        for path in ["audit", "changes", &versions] {
+        for path in ["audit", &versions] {
             let summaries = api.get(path)?.to_string();
             ensure!(
                 summaries.contains("password:******") && !summaries.contains("second"),

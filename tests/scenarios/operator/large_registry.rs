@@ -169,7 +169,7 @@ fn shared_results_show_each_write_at_once_and_only_what_the_viewer_may_see() {
             &team.get("configs?details=true")?,
             json!({"total": 0, "details": {"groups": []}}),
         )?;
-        let row = &root.get("changes")?["changes"][0];
+        let row = &root.get("audit?configs=true")?["entries"][0];
         ensure!(row["config_count"] == 60 && row["configs"][50].is_null(), "{row}");
         create_config(&root, "newest")?;
         ensure_fields(

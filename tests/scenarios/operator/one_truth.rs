@@ -97,8 +97,11 @@ fn an_undo_restores_the_whole_version_of_any_size() {
             undo(editor.expect(200, &format!("PUT /v1/{path}?description=small"), "b")?)?;
             ensure_fields(&api.get(&path)?, json!({"bytes": large.len(), "description": "d"}))?;
             ensure_fields(&api.get(&format!("{path}/versions/1"))?, first)?;
-            let changes = json!({"changes": [{"action": "undo", "namespaces": [namespace]}]});
-            ensure_fields(&api.get(&format!("changes?namespace={namespace}&size=1"))?, changes)?;
+            let changes = json!({"entries": [{"action": "undo", "namespaces": [namespace]}]});
+            ensure_fields(
+                &api.get(&format!("audit?configs=true&namespace={namespace}&size=1"))?,
+                changes,
+            )?;
         }
         let creator = api.with("If-None-Match: *");
         creator.expect(201, "PUT /v1/configs/dev/G/largest", "x".repeat(10 << 20))?;
@@ -484,7 +487,7 @@ fn an_undo_never_writes_substitutes_for_bytes() {
         for data in [&b"\xd6\xd0"[..], b"text"] {
             ensure!(session.call(&requests::set_data("/dubbo/config/G/gbk", data))?.is_ok());
         }
-        let change = &registry.api.get("changes")?["changes"][0]["revision"];
+        let change = &registry.api.get("audit?configs=true")?["entries"][0]["revision"];
         registry
             .api
             .expect(200, &format!("POST /v1/changes/{change}/undo"), "")?;
@@ -529,7 +532,7 @@ fn an_account_of_one_namespace_learns_no_names_of_another() {
             "POST /nacos/v1/cs/configs?tenant=secret&group=G&dataId=k&content=a",
             "",
         )?;
-        let change = registry.api.get("changes")?["changes"][0]["revision"].clone();
+        let change = registry.api.get("audit?configs=true")?["entries"][0]["revision"].clone();
         let admin = registry.api.set_up(&registry.cluster.members.server(0).data())?;
         let account = json!({"name": "dev", "role": "operator", "scopes": ["namespace:dev"]});
         let limited = registry

@@ -94,11 +94,11 @@ fn a_rule_reaches_the_consumers_of_its_namespace_only() {
 
         let rule = "configVersion: v2.7\nscope: service\nkey: org.example.Stock\nenabled: true\nconfigs:\n\
                     - side: consumer\n  parameters: {timeout: 700}\n";
-        let path = format!("rules/{STOCK}::.configurators");
+        let path = |namespace| format!("configs/{namespace}/dubbo/{STOCK}::.configurators");
         api.with("If-None-Match: *")
-            .expect(201, &format!("PUT /v1/{path}?namespace=dev"), rule)?;
-        ensure_fields(&api.get(&format!("{path}?namespace=dev"))?, json!({"namespace": "dev"}))?;
-        api.expect(404, &format!("GET /v1/{path}"), "")?;
+            .expect(201, &format!("PUT /v1/{}", path("dev")), rule)?;
+        ensure_fields(&api.get(&path("dev"))?, json!({"namespace": "dev"}))?;
+        api.expect(404, &format!("GET /v1/{}", path("public")), "")?;
         wait_for_calls([(2, 1_000), (2, 1_000), (2, 700)])?;
 
         let route = json!({"template": "route", "when": "application=web", "then": "region=north", "force": true});
@@ -148,7 +148,7 @@ fn a_share_changes_the_effective_weights_and_an_unknown_method_is_found() {
         ensure_fields(&api.get(&format!("{SERVICE}/traffic?namespace=dev"))?["shares"], shares)?;
 
         let added = json!({"clauses": {"added": [{"type": "weights"}], "removed": []}});
-        ensure_fields(&api.get("changes?namespace=dev")?["changes"][0], added)?;
+        ensure_fields(&api.get("audit?configs=true&namespace=dev")?["entries"][0], added)?;
         let removal = in_namespace("dev", json!({"template": "share", "remove": true}));
         let validation_warnings = json!({"validation_warnings": [{"code": "rule-weights-return"}]});
         ensure_fields(

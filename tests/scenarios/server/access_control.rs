@@ -454,7 +454,7 @@ fn anonymous_clients_of_a_remote_port_cannot_operate() -> Result<()> {
     for line in [
         "POST /v1/drains",
         "POST /v1/changes",
-        "PUT /v1/rules/shop.configurators",
+        "PUT /v1/configs/public/dubbo/shop.configurators",
         "GET /v1/users",
     ] {
         client.expect(401, line, "{}")?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use orana_api::ContentBytes;
-use orana_api::configs::{ConfigPath, GetConfig, PutConfig};
+use orana_api::configs::{ConfigName, GetConfig, PutConfig};
 use orana_tests::manual::manual_page::{ManualPage, PageCommand};
 use orana_tests::manual::page_shell::PageShell;
 use orana_tests::servers::test_sites::TestSite;
@@ -15,7 +15,7 @@ const RULE_TEXT: &str =
 
 fn put(site: &TestSite, group: &str, key: &str, text: impl Into<ContentBytes>) -> Result<()> {
     site.operate(&PutConfig {
-        config: ConfigPath::new("public", group, key),
+        config: ConfigName::new("public", group, key),
         content: text.into(),
         description: Some(format!("from {}", site.name)),
         if_none_match: Some("*".to_owned()),
@@ -25,7 +25,7 @@ fn put(site: &TestSite, group: &str, key: &str, text: impl Into<ContentBytes>) -
 }
 
 fn text(site: &TestSite, namespace: &str, group: &str, key: &str) -> Result<ContentBytes> {
-    let config = ConfigPath::new(namespace, group, key);
+    let config = ConfigName::new(namespace, group, key);
     Ok(site.operate(&GetConfig { config })?.content)
 }
 
@@ -67,7 +67,7 @@ fn configs_and_rules_are_compared_and_cloned_between_sites() {
         let page = ManualPage::read("docs/operate/site-configs.md")?;
         shell.run_all(&page.section("Compare configs")?)?;
         shell.run_all(&page.section("Copy configs")?)?;
-        let config = ConfigPath::new("public", "DEFAULT_GROUP", "shop.yaml");
+        let config = ConfigName::new("public", "DEFAULT_GROUP", "shop.yaml");
         let cloned = west.operate(&GetConfig { config })?;
         ensure!(cloned.content == "timeout: 5s\n" && cloned.summary.current.attributes.description == "from east");
         ensure!(west.command("audit")?.contains("cloned from `public`"));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use orana_api::TimeSpan;
-use orana_api::configs::ConfigPath;
+use orana_api::configs::ConfigName;
 use orana_api::gates::{DeleteGate, GateSettings, SetGate};
 use orana_api::rollouts::{GetRollout, RolloutPolicy, RolloutState, StartRollout};
 use tokio::time::sleep;
@@ -54,7 +54,7 @@ pub(super) async fn run_rollout(testbed: &Testbed<'_>) -> Result<Figures> {
     let api = cluster.administrator().await?;
     let key = plan::config_key("common");
     let start = StartRollout {
-        config: ConfigPath::new(NAMESPACE, &key.group, &key.data_id),
+        config: ConfigName::new(NAMESPACE, &key.group, &key.data_id),
         content: plan::config_content(&key) + "# changed\n",
         if_match: Some("*".to_owned()),
         policy: RolloutPolicy {

@@ -51,7 +51,7 @@ fn shell_word(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use orana_api::changes::UndoChange;
-    use orana_api::configs::{ConfigPath, PutDraft};
+    use orana_api::configs::{ConfigName, PutDraft};
 
     use super::*;
 
@@ -66,13 +66,13 @@ mod tests {
         assert_eq!(shell_commands(&undo, "http://h:1", false)[0], expected);
 
         let draft = PutDraft {
-            config: ConfigPath::Rule("a".into()),
+            config: ConfigName::new("dev", "G", "a"),
             content: "secret".into(),
             based_on: None,
         };
         let expected = [
-            "orana api request PUT '/v1/rules/a/draft' --file FILE",
-            r#"curl -X PUT 'http://h:1/v1/rules/a/draft' --data-binary @FILE -H "Authorization: Bearer $ORANA_TOKEN""#,
+            "orana api request PUT '/v1/configs/dev/G/a/draft' --file FILE",
+            r#"curl -X PUT 'http://h:1/v1/configs/dev/G/a/draft' --data-binary @FILE -H "Authorization: Bearer $ORANA_TOKEN""#,
         ];
         assert_eq!(shell_commands(&draft, "http://h:1", true), expected);
     }

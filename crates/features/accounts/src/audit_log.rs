@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_api::changes::{self as api, AuditLog, ChangeList, ListAudit, ListChanges};
+use orana_api::changes::{self as api, AuditLog, ListAudit};
 use orana_configs::{AuditSearch, describe_change, describe_change_row};
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::{Blocking, wait_for_turn};
@@ -26,11 +26,6 @@ pub struct AuditStreamPage {
 const STREAM_PAGE_SIZE: usize = 1000;
 
 impl Accounts {
-    /// Lists changes and rejections.
-    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> ApiResult<AuditLog> {
-        self.audit_page(caller, request, |_| true).await
-    }
-
     /// The entries that follow the revision `after`.
     pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> ApiResult<AuditStreamPage> {
         let permit = wait_for_turn(&self.audit_reads, caller).await?;
@@ -46,47 +41,8 @@ impl Accounts {
         .await
     }
 
-    /// Lists the changes of rules and configurations.
-    pub async fn list_changes(self: &Arc<Self>, caller: &Caller, request: ListChanges) -> ApiResult<ChangeList> {
-        let ListChanges {
-            q,
-            lines,
-            namespace,
-            routine,
-            from,
-            to,
-            before,
-            size,
-            format,
-        } = request;
-        let request = ListAudit {
-            q,
-            lines,
-            namespace,
-            routine,
-            from,
-            to,
-            before,
-            size,
-            format,
-        };
-        let log = self
-            .audit_page(caller, request, |entry| !entry.configs.is_empty())
-            .await?;
-        Ok(ChangeList {
-            revision: log.revision,
-            next: log.next,
-            changes: log.entries,
-        })
-    }
-
-    /// The log is never counted, so a page only names the start of the next one.
-    async fn audit_page(
-        self: &Arc<Self>,
-        caller: &Caller,
-        request: ListAudit,
-        is_wanted: fn(&AuditEntry) -> bool,
-    ) -> ApiResult<AuditLog> {
+    /// Lists changes and rejections. The log is never counted, so a page only names the start of the next one.
+    pub async fn list_audit(self: &Arc<Self>, caller: &Caller, request: ListAudit) -> ApiResult<AuditLog> {
         let size = self.kernel.pages(&request).size()?;
         let now = wall_time();
         let query = AuditQuery {
@@ -108,6 +64,7 @@ impl Accounts {
         self.blocking(move |_| {
             let _permit = permit;
             let search = AuditSearch::new(&request.q.unwrap_or_default(), request.lines == Some(false));
+            let is_wanted = |entry: &AuditEntry| request.configs != Some(true) || !entry.configs.is_empty();
             let entries = query.search(&records, |entry| is_wanted(entry) && search.matches(&records, entry));
             Ok(AuditLog {
                 revision: records.revision().0,

@@ -17,10 +17,6 @@ impl Accounts {
             .add_handlers(self, RoleButNoGuest(Viewer), routes!(audit_stream::follow_audit))
             .add(
                 self,
-                route(RoleButNoGuest(Viewer), Accounts::list_changes).rows(|list| list.changes),
-            )
-            .add(
-                self,
                 route(RoleButNoGuest(Viewer), Accounts::list_audit).rows(|list| list.entries),
             )
             .add(self, route(Admin, Accounts::list_users).rows(|list| list.users))

@@ -6,11 +6,10 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
-    self as api, ConfigPath, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
+    self as api, ConfigName, ConfigSummary, DeleteConfig, DeleteConfigs, GetConfig, PutConfig, WrittenConfig,
 };
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View, text_of};
-use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_kernel::masking::sees_config_secrets;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -64,19 +63,6 @@ impl Precondition<'_> {
             ..*replaced.into_problem()
         }
         .into())
-    }
-}
-
-fn config_id(path: &ConfigPath) -> ApiResult<ConfigId> {
-    match path {
-        ConfigPath::Config(name) => Ok(ConfigId::from_name(name)?),
-        ConfigPath::Rule(data_id) => Some(ConfigId::of_rule(&NamespaceId::public(), data_id)?)
-            .filter(ConfigId::is_rule)
-            .ok_or_else(|| {
-                let expected = "expected `APPLICATION` or `INTERFACE:VERSION:GROUP`, then `.configurators`, \
-                            `.condition-router` or `.tag-router`";
-                ApiError::field("data_id", expected)
-            }),
     }
 }
 
@@ -272,10 +258,10 @@ impl Configs {
     pub(crate) async fn open_config(
         &self,
         caller: &Caller,
-        path: &ConfigPath,
+        path: &ConfigName,
         access: Access,
     ) -> ApiResult<(View, ConfigId)> {
-        let id = config_id(path)?;
+        let id = ConfigId::from_name(path)?;
         let view = self.kernel.view(caller).await?;
         view.check_config(caller, &id, access)?;
         Ok((view, id))

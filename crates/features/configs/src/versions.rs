@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{
-    CanaryEvent, CanaryEventKind, ConfigAttributes, ConfigPath, ConfigSummary, ConfigVersion, DiffVersions, GetVersion,
+    CanaryEvent, CanaryEventKind, ConfigAttributes, ConfigName, ConfigSummary, ConfigVersion, DiffVersions, GetVersion,
     ListVersions, RestoreVersion, VersionDiff, VersionList, VersionReversal, VersionSummary,
 };
 use orana_api::{ContentBytes, TextList, message};
@@ -288,7 +288,7 @@ impl Configs {
         self.publish(view, caller, change, &options).await
     }
 
-    async fn read_history(&self, caller: &Caller, path: &ConfigPath) -> ApiResult<(ConfigId, Vec<HistoryEntry>)> {
+    async fn read_history(&self, caller: &Caller, path: &ConfigName) -> ApiResult<(ConfigId, Vec<HistoryEntry>)> {
         let (view, id) = self.open_config(caller, path, Access::Read).await?;
         let history = view.history(&id)?;
         Ok((id, history))

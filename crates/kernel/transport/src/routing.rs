@@ -9,7 +9,6 @@ mod dispatch;
 mod document;
 mod export;
 mod fields;
-mod rule_path;
 mod scope;
 mod typed_route;
 
@@ -193,18 +192,14 @@ impl ApiRouter {
     #[must_use]
     pub fn mount(mut self, routes: Routes, check: Option<&Arc<dyn RequestCheck>>) -> ApiRouter {
         for route in routes.typed {
-            let spec = &route.spec;
-            let descriptions: Vec<_> = spec.paths.iter().map(|path| document::describe(spec, path)).collect();
-            let role = spec.access.role();
+            let (schemas, mut paths) = document::describe(&route.spec);
+            document::complete(&mut paths, route.spec.access.role());
             let methods = route.into_methods(RouteEnvironment {
                 exports: self.exports.clone(),
                 guard: self.guard.clone(),
                 check: check.cloned(),
             });
-            for (schemas, mut paths) in descriptions {
-                document::complete(&mut paths, role);
-                self.router = self.router.routes((schemas, paths, methods.clone()));
-            }
+            self.router = self.router.routes((schemas, paths, methods));
         }
         for (access, (schemas, mut paths, methods)) in routes.handlers {
             document::complete(&mut paths, access.role());

@@ -353,53 +353,45 @@ pub(crate) fn known_event<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     Ok(serde_json::from_value(json).ok())
 }
 
-/// Declares a request that searches the audit log.
-macro_rules! audit_request {
-    ($(#[$meta:meta])* $name:ident) => {
-        $(#[$meta])*
-        #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-        #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-        #[serde(deny_unknown_fields)]
-        pub struct $name {
-            /// Words that must all occur in the entry or in its changed lines.
-            pub q: Option<String>,
-            /// With `false`, `q` is searched only in the changed lines of rules, which is much faster.
-            pub lines: Option<bool>,
-            /// Only entries that concern this namespace.
-            pub namespace: Option<String>,
-            /// `false` leaves out the mappings and metadata that Dubbo applications write automatically.
-            pub routine: Option<bool>,
-            /// The earliest time.
-            pub from: Option<PointInTime>,
-            /// The latest time.
-            pub to: Option<PointInTime>,
-            /// Only entries with a lower revision: the `next` of the previous page.
-            pub before: Option<i64>,
-            /// The most entries; 50 if absent.
-            pub size: Option<u32>,
-            /// Responds with a file of all entries instead of a page.
-            pub format: Option<ExportFormat>,
-        }
-
-        impl ListRequest for $name {
-            fn options(&self) -> ListOptions {
-                ListOptions {
-                    size: self.size,
-                    wants_all_rows: self.format.is_some(),
-                    ..ListOptions::default()
-                }
-            }
-
-            fn format_mut(&mut self) -> &mut Option<ExportFormat> {
-                &mut self.format
-            }
-        }
-    };
+/// Lists changes and rejections, the newest one first.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ListAudit {
+    /// Words that must all occur in the entry or in its changed lines.
+    pub q: Option<String>,
+    /// With `false`, `q` is searched only in the changed lines of rules, which is much faster.
+    pub lines: Option<bool>,
+    /// Only entries that concern this namespace.
+    pub namespace: Option<String>,
+    /// `false` leaves out the mappings and metadata that Dubbo applications write automatically.
+    pub routine: Option<bool>,
+    /// `true` leaves out the entries that changed no config or rule.
+    pub configs: Option<bool>,
+    /// The earliest time.
+    pub from: Option<PointInTime>,
+    /// The latest time.
+    pub to: Option<PointInTime>,
+    /// Only entries with a lower revision: the `next` of the previous page.
+    pub before: Option<i64>,
+    /// The most entries; 50 if absent.
+    pub size: Option<u32>,
+    /// Responds with a file of all entries instead of a page.
+    pub format: Option<ExportFormat>,
 }
 
-audit_request! {
-    /// Lists changes and rejections, the newest one first.
-    ListAudit
+impl ListRequest for ListAudit {
+    fn options(&self) -> ListOptions {
+        ListOptions {
+            size: self.size,
+            wants_all_rows: self.format.is_some(),
+            ..ListOptions::default()
+        }
+    }
+
+    fn format_mut(&mut self) -> &mut Option<ExportFormat> {
+        &mut self.format
+    }
 }
 endpoint!(ListAudit => AuditLog, GET "/v1/audit", Query);
 
@@ -413,24 +405,6 @@ pub struct AuditLog {
     pub next: Option<i64>,
     /// The rows.
     pub entries: Vec<AuditEntry>,
-}
-
-audit_request! {
-    /// Lists the changes of rules and configurations, the newest one first.
-    ListChanges
-}
-endpoint!(ListChanges => ChangeList, GET "/v1/changes", Query);
-
-/// A page of changes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct ChangeList {
-    /// The number of the latest command that the member has applied.
-    pub revision: i64,
-    /// The value of `before` for the following page.
-    pub next: Option<i64>,
-    /// The rows.
-    pub changes: Vec<AuditEntry>,
 }
 
 /// Shows one change with its differences.

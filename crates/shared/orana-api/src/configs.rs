@@ -1,5 +1,5 @@
-//! Configurations with their versions, canary releases and drafts. A rule is a configuration that Dubbo reads,
-//! so each request for one configuration also has a path below `/v1/rules`.
+//! Configs with their versions, canary releases and drafts. A rule is a config that Dubbo reads, usually in the group
+//! `dubbo`, so the same requests apply to it.
 
 mod canary;
 mod drafts;
@@ -20,57 +20,19 @@ use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpa
 /// The largest content of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
 
-/// The configuration that a request concerns.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConfigPath {
-    /// `/v1/configs/{namespace}/{group}/{data_id}`.
-    Config(ConfigName),
-    /// `/v1/rules/{data_id}`: a rule in the namespace `public`, in the group where Dubbo reads it. With the parameter
-    /// `namespace`, the server reads that path as the other one.
-    Rule(String),
-}
-
-impl ConfigPath {
-    /// The path of any configuration.
-    pub fn new(namespace: &str, group: &str, data_id: &str) -> ConfigPath {
-        ConfigPath::Config(ConfigName {
-            namespace: namespace.to_owned(),
-            group: group.to_owned(),
-            data_id: data_id.to_owned(),
-        })
-    }
-}
-
-impl From<ConfigName> for ConfigPath {
-    fn from(name: ConfigName) -> ConfigPath {
-        ConfigPath::Config(name)
-    }
-}
-
-impl Default for ConfigPath {
-    fn default() -> ConfigPath {
-        ConfigPath::Config(ConfigName::default())
-    }
-}
-
-impl PathField for ConfigPath {
+impl PathField for ConfigName {
     fn write(&self, _: &str, values: &mut PathValues) {
-        match self {
-            ConfigPath::Rule(data_id) => data_id.write("data_id", values),
-            ConfigPath::Config(name) => {
-                name.namespace.write("namespace", values);
-                name.group.write("group", values);
-                name.data_id.write("data_id", values);
-            }
-        }
+        self.namespace.write("namespace", values);
+        self.group.write("group", values);
+        self.data_id.write("data_id", values);
     }
 
-    fn read(_: &str, values: &PathValues) -> Result<ConfigPath, Box<Problem>> {
-        let data_id = String::read("data_id", values)?;
-        match values.get("namespace") {
-            Some(namespace) => Ok(ConfigPath::new(namespace, &String::read("group", values)?, &data_id)),
-            None => Ok(ConfigPath::Rule(data_id)),
-        }
+    fn read(_: &str, values: &PathValues) -> Result<ConfigName, Box<Problem>> {
+        Ok(ConfigName {
+            namespace: String::read("namespace", values)?,
+            group: String::read("group", values)?,
+            data_id: String::read("data_id", values)?,
+        })
     }
 }
 
@@ -284,9 +246,9 @@ pub struct RuleList {
 pub struct GetConfig {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
 }
-endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Query, path(config));
+endpoint!(GetConfig => Config, GET "/v1/configs/{namespace}/{group}/{data_id}", Query, path(config));
 
 /// A configuration with its content.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -331,7 +293,7 @@ pub struct Config {
 pub struct PutConfig {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The new content: at most 10 MiB, in any encoding.
     #[serde(skip)]
     pub content: ContentBytes,
@@ -359,7 +321,7 @@ pub struct PutConfig {
     pub reason: Option<String>,
 }
 endpoint!(
-    PutConfig => WrittenConfig, PUT "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Text,
+    PutConfig => WrittenConfig, PUT "/v1/configs/{namespace}/{group}/{data_id}", Text,
     path(config), text(content), dry_run(dry_run)
 );
 
@@ -383,7 +345,7 @@ pub struct WrittenConfig {
 pub struct DeleteConfig {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The `etag` that it must have.
     pub if_match: Option<String>,
     /// Only shows the effect.
@@ -395,7 +357,7 @@ pub struct DeleteConfig {
     pub reason: Option<String>,
 }
 endpoint!(
-    DeleteConfig => ChangeResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}" | "/v1/rules/{data_id}", Query,
+    DeleteConfig => ChangeResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}", Query,
     path(config), dry_run(dry_run)
 );
 
@@ -427,7 +389,7 @@ endpoint!(DeleteConfigs => ChangeResult, POST "/v1/configs/delete", Json, dry_ru
 pub struct RestoreVersion {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The version.
     #[serde(skip)]
     pub number: u64,
@@ -441,7 +403,7 @@ pub struct RestoreVersion {
 }
 endpoint!(
     RestoreVersion => ChangeResult,
-    POST "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/restore" | "/v1/rules/{data_id}/versions/{number}/restore",
+    POST "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/restore",
     Json, path(config, number), dry_run(dry_run)
 );
 
@@ -450,11 +412,11 @@ list_request! {
     pub struct ListVersions {
         /// The configuration.
         #[serde(skip)]
-        pub config: ConfigPath,
+        pub config: ConfigName,
     }
 }
 endpoint!(
-    ListVersions => VersionList, GET "/v1/configs/{namespace}/{group}/{data_id}/versions" | "/v1/rules/{data_id}/versions",
+    ListVersions => VersionList, GET "/v1/configs/{namespace}/{group}/{data_id}/versions",
     Query, path(config)
 );
 
@@ -479,14 +441,14 @@ pub struct VersionList {
 pub struct GetVersion {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The version.
     #[serde(skip)]
     pub number: u64,
 }
 endpoint!(
     GetVersion => ConfigVersion,
-    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}" | "/v1/rules/{data_id}/versions/{number}", Query,
+    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}", Query,
     path(config, number)
 );
 
@@ -508,7 +470,7 @@ pub struct ConfigVersion {
 pub struct DiffVersions {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The new version.
     #[serde(skip)]
     pub number: u64,
@@ -517,7 +479,7 @@ pub struct DiffVersions {
 }
 endpoint!(
     DiffVersions => VersionDiff,
-    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/diff" | "/v1/rules/{data_id}/versions/{number}/diff", Query,
+    GET "/v1/configs/{namespace}/{group}/{data_id}/versions/{number}/diff", Query,
     path(config, number)
 );
 

@@ -33,8 +33,8 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
     type Response: Serialize + DeserializeOwned + Send + 'static;
     /// The method.
     const METHOD: Method;
-    /// The path, with `{name}` for a field. Some requests have a second one for rules.
-    const PATHS: &'static [&'static str];
+    /// The path, with `{name}` for a field.
+    const PATH: &'static str;
     /// Where the other fields travel.
     const INPUT: RequestInput;
 
@@ -67,7 +67,7 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
 
     /// The encoded path, without the query.
     fn path(&self) -> String {
-        fill_path(Self::PATHS, &self.path_values())
+        fill_path(Self::PATH, &self.path_values())
     }
 
     /// The request as a client sends it.
@@ -87,18 +87,14 @@ pub trait Endpoint: Serialize + DeserializeOwned + Send + Sync + 'static {
     }
 }
 
-/// Fills in the first template that has a value for each of its placeholders.
-fn fill_path(templates: &[&str], values: &PathValues) -> String {
-    let fill = |template: &&str| {
-        let segments = template.split('/').map(|segment| match segment.strip_prefix('{') {
-            Some(name) => values
-                .get(name.trim_end_matches('}'))
-                .map(|value| encode_segment(value)),
-            None => Some(segment.to_owned()),
-        });
-        Some(segments.collect::<Option<Vec<_>>>()?.join("/"))
-    };
-    templates.iter().find_map(fill).unwrap_or_default()
+/// Fills in the placeholders of a path. `endpoint!` supplies a value for each.
+fn fill_path(template: &str, values: &PathValues) -> String {
+    let segments = template.split('/').map(|segment| {
+        let placeholder = segment.strip_prefix('{').and_then(|name| name.strip_suffix('}'));
+        let value = placeholder.and_then(|name| values.get(name));
+        value.map_or_else(|| segment.to_owned(), |value| encode_segment(value))
+    });
+    segments.collect::<Vec<_>>().join("/")
 }
 
 /// A request that is ready to be sent.
@@ -221,13 +217,13 @@ pub fn encode_segment(name: &str) -> String {
 /// the flag for a dry run. Those of the first two kinds have `#[serde(skip)]`.
 macro_rules! endpoint {
     (
-        $request:ident => $response:ty, $method:ident $($path:literal)|+, $input:ident
+        $request:ident => $response:ty, $method:ident $path:literal, $input:ident
         $(, path($($field:ident),+))? $(, text($text:ident))? $(, dry_run($dry_run:ident))?
     ) => {
         impl $crate::Endpoint for $request {
             type Response = $response;
             const METHOD: http::Method = http::Method::$method;
-            const PATHS: &'static [&'static str] = &[$($path),+];
+            const PATH: &'static str = $path;
             const INPUT: $crate::RequestInput = $crate::RequestInput::$input;
 
             fn path_values(&self) -> $crate::PathValues {
@@ -265,7 +261,7 @@ macro_rules! endpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::configs::{ConfigPath, PutConfig};
+    use crate::configs::{ConfigName, PutConfig};
     use crate::drains::StartDrain;
     use crate::services::ListInstances;
 
@@ -292,24 +288,14 @@ mod tests {
         assert_eq!(encoded.target, "/v1/drains");
         assert_eq!(serde_json::from_slice::<StartDrain>(&encoded.body).unwrap(), drain);
 
-        for (config, target) in [
-            (
-                ConfigPath::Rule("a.tag-router".into()),
-                "/v1/rules/a.tag-router?dry_run=true",
-            ),
-            (
-                ConfigPath::new("dev", "G", "a b"),
-                "/v1/configs/dev/G/a%20b?dry_run=true",
-            ),
-        ] {
-            let put = PutConfig {
-                config,
-                content: "a: 1".into(),
-                dry_run: true,
-                ..PutConfig::default()
-            };
-            let encoded = put.encode().unwrap();
-            assert_eq!((&*encoded.target, &*encoded.body), (target, &b"a: 1"[..]));
-        }
+        let put = PutConfig {
+            config: ConfigName::new("dev", "G", "a b"),
+            content: "a: 1".into(),
+            dry_run: true,
+            ..PutConfig::default()
+        };
+        let encoded = put.encode().unwrap();
+        assert_eq!(encoded.target, "/v1/configs/dev/G/a%20b?dry_run=true");
+        assert_eq!(encoded.body, b"a: 1");
     }
 }

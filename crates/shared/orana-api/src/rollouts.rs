@@ -7,7 +7,7 @@ use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
-use crate::configs::{ConfigName, ConfigPath};
+use crate::configs::ConfigName;
 use crate::{Message, TimeSpan, Written};
 
 /// The default of [`RolloutPolicy::percent`].
@@ -239,7 +239,7 @@ impl Rollout {
 pub struct StartRollout {
     /// The config.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The new content.
     pub content: String,
     /// Such as `text`, `yaml`, `json` or `properties`.
@@ -289,7 +289,7 @@ pub struct StartedRollout {
 pub struct GetRollout {
     /// The config.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// Also returns the new content and its diff.
     #[serde(default)]
     pub content: bool,
@@ -335,7 +335,7 @@ display_as_name!(RolloutAction);
 pub struct ChangeRollout {
     /// The config.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// What to do.
     pub action: RolloutAction,
     /// The request fails unless the rollout has this `id`.

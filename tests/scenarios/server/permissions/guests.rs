@@ -48,13 +48,7 @@ fn anonymous_clients_keep_what_dubbo_needs_while_nacos_needs_a_login() {
         let api = fixture.root.api().with("If-None-Match: *");
         api.expect(201, "POST /v1/namespaces?id=dev", "")?;
         api.expect(201, "PUT /v1/configs/dev/dubbo/dubbo.properties", "key=hidden")?;
-        for path in [
-            "configs/dev/dubbo/dubbo.properties",
-            "configs",
-            "audit",
-            "changes",
-            "self-check",
-        ] {
+        for path in ["configs/dev/dubbo/dubbo.properties", "configs", "audit", "self-check"] {
             fixture.anonymous().api().expect(401, &format!("GET /v1/{path}"), "")?;
         }
         let explained = fixture.anonymous().api().command("explain a.Missing --method find");

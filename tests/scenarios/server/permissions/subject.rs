@@ -98,7 +98,7 @@ impl Subject {
         }
         let text = match self.kind {
             SubjectKind::Config => read("GET /v1/configs/public/G/{name}")?,
-            SubjectKind::Rule => read("GET /v1/rules/{name}.tag-router")?,
+            SubjectKind::Rule => read("GET /v1/configs/public/dubbo/{name}.tag-router")?,
             _ => read("GET /nacos/v1/cs/configs?group=1f&dataId={name}")?,
         };
         Ok(format!("{text} {}", read("GET /v1/documents{node}")?))

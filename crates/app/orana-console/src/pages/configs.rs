@@ -21,7 +21,7 @@ mod rollout;
 use std::borrow::Cow;
 
 use axum::http::StatusCode;
-use orana_api::configs::{Config, ConfigName, ConfigPath, GetConfig, ListListeners};
+use orana_api::configs::{Config, ConfigName, GetConfig, ListListeners};
 use orana_api::rollouts::RolloutState;
 
 use crate::link::Link;
@@ -108,7 +108,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
 
 impl<'a> OpenConfig<'a> {
     async fn read(request: &'a PageRequest, name: ConfigName) -> ApiResult<OpenConfig<'a>> {
-        let config = ConfigPath::from(name.clone());
+        let config = name.clone();
         let stored = match request.call(&GetConfig { config: config.clone() }).await {
             Ok(stored) => Some(stored),
             Err(problem) if problem.status == StatusCode::NOT_FOUND => None,
@@ -126,7 +126,7 @@ impl<'a> OpenConfig<'a> {
         })
     }
 
-    fn path(&self) -> ConfigPath {
+    fn path(&self) -> ConfigName {
         self.name.clone().into()
     }
 

@@ -19,7 +19,7 @@ use orana_member::panic_policy::spawn_blocking;
 
 use super::document::TypeSchema;
 use super::fields::{FieldTable, SentFields};
-use super::{RequestScope, RouteAccess, caller_of, export, rule_path};
+use super::{RequestScope, RouteAccess, caller_of, export};
 use crate::ApiError;
 use crate::http::{RequestGuard, read_limited_body, session_token, set_session_cookie};
 
@@ -47,7 +47,7 @@ pub(super) struct RouteEnvironment {
 /// Everything about a route except its handler.
 pub(super) struct RouteSpec {
     pub(super) method: Method,
-    pub(super) paths: &'static [&'static str],
+    pub(super) path: &'static str,
     pub(super) input: RequestInput,
     pub(super) access: RouteAccess,
     pub(super) fields: FieldTable,
@@ -176,10 +176,6 @@ impl RouteSpec {
         let mut fields = self
             .fields
             .read(&head.headers, json, head.uri.query().unwrap_or_default())?;
-        let mut rule_namespace = None;
-        if rule_path::is_short_form(self.paths, head.uri.path()) {
-            rule_namespace = fields.take_text(rule_path::NAMESPACE);
-        }
         if self.fields.has("session_token") && !fields.has("session_token") {
             let session_token = session_token(&head.headers, caller.origin().is_encrypted);
             fields.set_text("session_token", &session_token.unwrap_or_default());
@@ -187,8 +183,7 @@ impl RouteSpec {
 
         let invalid = |detail| ApiError::of_status(StatusCode::BAD_REQUEST, detail);
         let path = Path::<PathValues>::from_request_parts(head, &()).await;
-        let Path(mut path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
-        rule_path::place_rule(&mut path, rule_namespace)?;
+        let Path(path) = path.map_err(|rejection| invalid(rejection.body_text()))?;
         Ok(RawInput {
             fields,
             path,

@@ -19,7 +19,6 @@ use utoipa::{PartialSchema, ToSchema};
 use super::dispatch::RouteSpec;
 use super::export::{CSV_TYPE, JSON_LINES_TYPE};
 use super::fields::HEADER_FIELDS;
-use super::rule_path;
 use crate::PROBLEM_TYPE;
 
 pub(super) const PATH: &str = "/v1/openapi.json";
@@ -176,25 +175,14 @@ pub(super) fn complete(paths: &mut Paths, role: Option<Role>) {
     }
 }
 
-/// Describes one path of a route.
-pub(super) fn describe(route: &RouteSpec, path: &str) -> (Schemas, Paths) {
+/// Describes a route.
+pub(super) fn describe(route: &RouteSpec) -> (Schemas, Paths) {
     let mut schemas = route.request.components();
     let request = route.request.object();
-    let is_for_rule = route.paths.first() != Some(&path);
     let mut operation = OperationBuilder::new()
-        .operation_id(Some(
-            snake_case(&(route.request.name)()) + if is_for_rule { "_of_rule" } else { "" },
-        ))
+        .operation_id(Some(snake_case(&(route.request.name)())))
         .summary(request.description.clone())
-        .parameters(Some(parameters(&request, path, route.input)));
-    if rule_path::is_short_form(route.paths, path) {
-        let namespace = ParameterBuilder::new()
-            .name(rule_path::NAMESPACE)
-            .parameter_in(ParameterIn::Query)
-            .description(Some("The namespace of the rule; `public` if absent."))
-            .schema(Some(String::schema()));
-        operation = operation.parameter(namespace);
-    }
+        .parameters(Some(parameters(&request, route.path, route.input)));
 
     let body = match route.input {
         RequestInput::Query => None,
@@ -233,7 +221,7 @@ pub(super) fn describe(route: &RouteSpec, path: &str) -> (Schemas, Paths) {
         _ => HttpMethod::Get,
     };
     let mut paths = Paths::new();
-    paths.add_path_operation(path, vec![method], operation);
+    paths.add_path_operation(route.path, vec![method], operation);
     (schemas, paths)
 }
 

@@ -168,13 +168,6 @@ impl SentFields<'_> {
         self.table.has("dry_run") && self.values.get("dry_run") == Some(&Value::Bool(true))
     }
 
-    /// Removes a field that the request does not have, if it is a text.
-    pub(super) fn take_text(&mut self, name: &str) -> Option<String> {
-        let text = self.values.get(name)?.as_str()?.to_owned();
-        self.values.remove(name);
-        Some(text).filter(|text| !text.is_empty())
-    }
-
     /// Each error names its field.
     pub(super) fn decode<T: DeserializeOwned>(self) -> Result<T, ApiError> {
         serde_path_to_error::deserialize(self.into_object()?).map_err(invalid_field)

@@ -73,7 +73,7 @@ pub fn route<C: 'static, E: Endpoint<Response: ToSchema> + ToSchema>(
     TypedRoute {
         spec: RouteSpec {
             method: E::METHOD,
-            paths: E::PATHS,
+            path: E::PATH,
             input: E::INPUT,
             access: access.into(),
             fields: FieldTable::new(request),

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{ConfigPath, VersionSummary};
+use super::{ConfigName, VersionSummary};
 use crate::changes::{ChangeResult, ValueChange};
 use crate::{Message, Protocol, TimeSpan};
 
@@ -47,10 +47,10 @@ pub struct ConfigListener {
 pub struct ListListeners {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
 }
 endpoint!(
-    ListListeners => ListenerList, GET "/v1/configs/{namespace}/{group}/{data_id}/listeners" | "/v1/rules/{data_id}/listeners",
+    ListListeners => ListenerList, GET "/v1/configs/{namespace}/{group}/{data_id}/listeners",
     Query, path(config)
 );
 
@@ -129,7 +129,7 @@ pub struct CanaryRelease {
 pub struct StartCanaryRelease {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The content for those clients. It must be UTF-8, because Nacos clients cannot receive anything else.
     #[serde(skip)]
     pub content: String,
@@ -149,7 +149,7 @@ pub struct StartCanaryRelease {
     pub reason: Option<String>,
 }
 endpoint!(
-    StartCanaryRelease => CanaryResult, PUT "/v1/configs/{namespace}/{group}/{data_id}/canary" | "/v1/rules/{data_id}/canary", Text,
+    StartCanaryRelease => CanaryResult, PUT "/v1/configs/{namespace}/{group}/{data_id}/canary", Text,
     path(config), text(content), dry_run(dry_run)
 );
 
@@ -160,12 +160,12 @@ endpoint!(
 pub struct EndCanaryRelease {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// For the audit log.
     pub reason: Option<String>,
 }
 endpoint!(
-    EndCanaryRelease => CanaryResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}/canary" | "/v1/rules/{data_id}/canary", Query,
+    EndCanaryRelease => CanaryResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}/canary", Query,
     path(config)
 );
 
@@ -176,7 +176,7 @@ endpoint!(
 pub struct PromoteCanaryRelease {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The `etag` that the release must have, so that only reviewed content is promoted.
     pub canary_etag: Option<String>,
     /// The `etag` that the configuration must have. Required to overwrite a version published during the release.
@@ -194,7 +194,7 @@ pub struct PromoteCanaryRelease {
 }
 endpoint!(
     PromoteCanaryRelease => ChangeResult,
-    POST "/v1/configs/{namespace}/{group}/{data_id}/canary/promote" | "/v1/rules/{data_id}/canary/promote",
+    POST "/v1/configs/{namespace}/{group}/{data_id}/canary/promote",
     Json, path(config), dry_run(dry_run)
 );
 

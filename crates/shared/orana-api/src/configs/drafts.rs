@@ -3,7 +3,7 @@
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::ConfigPath;
+use super::ConfigName;
 use crate::Written;
 
 /// Shows the client's draft of a configuration, and its other editors.
@@ -13,10 +13,10 @@ use crate::Written;
 pub struct GetDraft {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
 }
 endpoint!(
-    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Query,
+    GetDraft => DraftStatus, GET "/v1/configs/{namespace}/{group}/{data_id}/draft", Query,
     path(config)
 );
 
@@ -49,7 +49,7 @@ pub struct Draft {
 pub struct PutDraft {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
     /// The content, of at most 128 KiB.
     #[serde(skip)]
     pub content: String,
@@ -57,7 +57,7 @@ pub struct PutDraft {
     pub based_on: Option<String>,
 }
 endpoint!(
-    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Text,
+    PutDraft => Written, PUT "/v1/configs/{namespace}/{group}/{data_id}/draft", Text,
     path(config), text(content)
 );
 
@@ -68,9 +68,9 @@ endpoint!(
 pub struct DeleteDraft {
     /// The configuration.
     #[serde(skip)]
-    pub config: ConfigPath,
+    pub config: ConfigName,
 }
 endpoint!(
-    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{data_id}/draft" | "/v1/rules/{data_id}/draft", Query,
+    DeleteDraft => Written, DELETE "/v1/configs/{namespace}/{group}/{data_id}/draft", Query,
     path(config)
 );

@@ -16,6 +16,17 @@ pub struct ConfigName {
     pub data_id: String,
 }
 
+impl ConfigName {
+    /// Takes the names as they are. The server checks them.
+    pub fn new(namespace: &str, group: &str, data_id: &str) -> ConfigName {
+        ConfigName {
+            namespace: namespace.to_owned(),
+            group: group.to_owned(),
+            data_id: data_id.to_owned(),
+        }
+    }
+}
+
 /// A step of a staged rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

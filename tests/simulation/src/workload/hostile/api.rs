@@ -73,7 +73,8 @@ pub(super) fn request(openapi: &Value, words: &Vocabulary) -> Request<String> {
     };
     let operation = &openapi["paths"][template][method];
     let mut subject = words.subject();
-    if template.starts_with("/v1/rules/") {
+    if template.starts_with("/v1/rules/") || (template.starts_with("/v1/configs/") && one_in(3)) {
+        subject.group = "dubbo";
         subject.data_id = format!("{}.condition-router", subject.service.trim_start_matches("providers:"));
     }
     let generator = Generator {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand};
 use orana_api::configs::{
-    CanaryRelease, Config, ConfigListener, ConfigPath, EndCanaryRelease, GetConfig, PromoteCanaryRelease,
+    CanaryRelease, Config, ConfigListener, ConfigName, EndCanaryRelease, GetConfig, PromoteCanaryRelease,
     StartCanaryRelease,
 };
 
@@ -65,7 +65,7 @@ pub(in crate::command) struct StopArgs {
 
 /// A configuration that has a canary release.
 struct OpenRelease {
-    path: ConfigPath,
+    path: ConfigName,
     stored: Config,
     release: CanaryRelease,
     content: String,
@@ -122,7 +122,7 @@ fn print_difference(live: &str, canary: &str) -> Result<(), CommandError> {
 impl StartArgs {
     fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let client = scope.client;
-        let name = scope.find_name(&self.name)?;
+        let name = scope.find(&self.name)?;
         let content = String::from_utf8(read_text(&self.file)?.into_bytes()).map_err(|_| {
             let file = self.file.display();
             let message = format!("`{file}` is not valid UTF-8, so no Nacos client could receive it; convert it first");
@@ -220,7 +220,7 @@ impl PromoteArgs {
 
 impl StopArgs {
     fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
-        let name = scope.find_name(&self.name)?;
+        let name = scope.find(&self.name)?;
         let result = scope.client.send(&EndCanaryRelease {
             config: name.clone().into(),
             reason: self.reason,

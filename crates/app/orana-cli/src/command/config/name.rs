@@ -2,7 +2,7 @@
 
 use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
-use orana_api::configs::{ConfigName, ConfigPath, ListConfigs};
+use orana_api::configs::{ConfigName, ListConfigs};
 
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
@@ -62,16 +62,12 @@ impl ConfigScope<'_> {
     }
 
     /// A text that exists, or is deleted.
-    pub(in crate::command) fn find(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
-        self.find_name(name).map(ConfigPath::from)
-    }
-
-    pub(super) fn find_name(&self, name: &NameArgs) -> Result<ConfigName, CommandError> {
+    pub(in crate::command) fn find(&self, name: &NameArgs) -> Result<ConfigName, CommandError> {
         self.resolve(name, false)
     }
 
-    pub(super) fn find_or_new(&self, name: &NameArgs) -> Result<ConfigPath, CommandError> {
-        self.resolve(name, true).map(ConfigPath::from)
+    pub(super) fn find_or_new(&self, name: &NameArgs) -> Result<ConfigName, CommandError> {
+        self.resolve(name, true)
     }
 
     fn resolve(&self, name: &NameArgs, may_create: bool) -> Result<ConfigName, CommandError> {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use orana_api::configs::{ConfigName, ConfigPath, GetConfig};
+use orana_api::configs::{ConfigName, GetConfig};
 use orana_api::transfers::{
     ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, SkipReason, SkippedFile, TransferFile,
 };
@@ -117,7 +117,7 @@ pub(super) fn check_complete(skipped: &[SkippedFile]) -> Result<(), CommandError
 }
 
 fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Contents, CommandError> {
-    let config = ConfigPath::Config(name.clone());
+    let config = name.clone();
     let Some(stored) = unless_missing(client.send(&GetConfig { config }))? else {
         return Ok(Contents::new());
     };
@@ -138,7 +138,7 @@ impl OtherSite<'_> {
 
     /// Compares one configuration or rule. Viewers may do that.
     pub(super) fn compare_one(&self, scope: &ConfigScope<'_>, name: &NameArgs) -> Result<(), CommandError> {
-        let own = scope.find_name(name)?;
+        let own = scope.find(name)?;
         let (other, namespace) = self.connect(scope.client, &own.namespace)?;
         let second = read_one(
             &other,

@@ -1,7 +1,7 @@
 //! Publishes a config through a staged rollout, if the command line or the namespace asks for one.
 
 use clap::Args;
-use orana_api::configs::{ConfigPath, PutConfig};
+use orana_api::configs::{ConfigName, PutConfig};
 use orana_api::rollouts::{ListRolloutPolicies, RolloutPolicy, StartRollout};
 
 use super::name::{ConfigScope, is_rule_key};
@@ -35,14 +35,12 @@ fn usage(message: &str) -> CommandError {
 }
 
 /// A policy does not apply to rules, which have dry runs and timers instead.
-fn has_default_policy(scope: &ConfigScope<'_>, config: &ConfigPath) -> Result<bool, CommandError> {
-    match config {
-        ConfigPath::Config(name) if !is_rule_key(&name.data_id) => {
-            let policies = scope.client.send(&ListRolloutPolicies {})?.policies;
-            Ok(policies.iter().any(|policy| policy.namespace == name.namespace))
-        }
-        _ => Ok(false),
+fn has_default_policy(scope: &ConfigScope<'_>, config: &ConfigName) -> Result<bool, CommandError> {
+    if is_rule_key(&config.data_id) {
+        return Ok(false);
     }
+    let policies = scope.client.send(&ListRolloutPolicies {})?.policies;
+    Ok(policies.iter().any(|policy| policy.namespace == config.namespace))
 }
 
 impl StagingArgs {

@@ -1,7 +1,7 @@
 //! The namespaces of the shop with their configurations.
 
 use orana_api::client::ApiClient;
-use orana_api::configs::{ConfigPath, PutConfig};
+use orana_api::configs::{ConfigName, PutConfig};
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace};
 
 use super::environment::Stage;
@@ -82,7 +82,7 @@ pub(super) async fn publish(api: &ApiClient, stage: &Stage) -> Result<(), Comman
             content = content.replace(&format!("@{name}@"), value);
         }
         let request = PutConfig {
-            config: ConfigPath::new(stage.id, GROUP, config.data_id),
+            config: ConfigName::new(stage.id, GROUP, config.data_id),
             content: content.into(),
             format: Some(config.format.to_owned()),
             application: Some(config.application.to_owned()),

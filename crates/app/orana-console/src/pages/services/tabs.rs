@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::Side;
-use orana_api::changes::{ListChanges, RuleTemplateKind};
+use orana_api::changes::{ListAudit, RuleTemplateKind};
 use orana_api::events::ListEvents;
 use orana_api::monitor::{CallStatistics, GetSeries, Grouping, ListTop};
 use orana_api::services::{Service, ServiceDetails, ServiceMethod};
@@ -138,15 +138,16 @@ pub(super) async fn events(request: &PageRequest, service: &Service) -> ApiResul
         ..ListEvents::default()
     };
     let entries = request.call(&events).await?.entries;
-    let edits = ListChanges {
+    let edits = ListAudit {
         q: Some(service.interface.clone()),
         namespace: Some(service.namespace.clone()),
         // Each deployment rewrites the metadata of the interface.
         routine: Some(false),
+        configs: Some(true),
         size: Some(MAX_CHANGES),
-        ..ListChanges::default()
+        ..ListAudit::default()
     };
-    let edits = request.call(&edits).await?.changes;
+    let edits = request.call(&edits).await?.entries;
     Ok(Html::of(&EventsTemplate {
         request,
         timeline: (!entries.is_empty()).then(|| events::timeline(request, &entries)),
