@@ -2,7 +2,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::Extension;
 use axum::body::Body;
@@ -13,13 +13,10 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use orana_access::{Caller, StreamPermit};
 use orana_transport::ApiError;
+use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, STREAM_CHECK_INTERVAL};
 use serde::Deserialize;
 
 use crate::Accounts;
-
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// An empty line shows clients and proxies that the connection works.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// The parameters of the request.
 #[derive(Deserialize, utoipa::IntoParams)]
@@ -58,7 +55,7 @@ impl AuditStream {
                 }
             }
             tokio::select! {
-                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = tokio::time::sleep(STREAM_CHECK_INTERVAL) => {}
                 () = self.accounts.kernel.stopped() => return None,
             }
         }

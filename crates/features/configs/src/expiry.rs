@@ -8,6 +8,7 @@ use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan, FeatureRecord, Records};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::intervals::{CLEANUP_INTERVAL, EXPIRY_INTERVAL};
 use orana_kernel::{SystemCaller, record_change};
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
@@ -19,8 +20,6 @@ use crate::Configs;
 use crate::drafts::old_drafts;
 use crate::undo::plan_undo;
 
-const INTERVAL: Duration = Duration::from_millis(500);
-const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 const IDEMPOTENCY_PERIOD: Duration = Duration::from_hours(24);
 
 /// Marks the change that created this record as temporary. Its name is random.
@@ -91,7 +90,7 @@ impl Configs {
     pub(crate) async fn expire(self: Arc<Self>, system: SystemCaller) {
         let mut cleaned_at = tokio::time::Instant::now();
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
             if !self.kernel.members().is_in_charge() {
                 continue;
             }

@@ -39,6 +39,7 @@ use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
 use orana_state::{Address, Area, Record, RecordWrite, RejectionReason, ServiceDirectory, Zxid};
 use orana_traffic::{DRY_RUN_TIME, dry_run};
+use orana_transport::http::timeouts::MAX_POLL_WAIT;
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
@@ -54,7 +55,6 @@ pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
 pub use record::{count_drains_in, visible_drains};
 
-const MAX_WAIT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// An empty record that every new drain rewrites, so that two drains are never decided on the same state.
@@ -227,7 +227,7 @@ impl Deployments {
         let target = DrainTarget::parse_existing(&request.address, request.namespace.as_deref())?;
         let address = self.find_drain(caller, &target).await?;
         let TimeSpan(wait) = request.wait.unwrap_or_default();
-        let deadline = Instant::now() + wait.min(MAX_WAIT);
+        let deadline = Instant::now() + wait.min(MAX_POLL_WAIT);
         loop {
             let drain = DrainRecord::read(&self.kernel.records(caller), &address)?;
             let drain = drain.ok_or_else(|| not_drained(&address))?;

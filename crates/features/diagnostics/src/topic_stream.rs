@@ -3,7 +3,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use axum::response::sse::{Event, KeepAlive};
 use axum::response::{IntoResponse, Response, Sse};
@@ -13,19 +13,15 @@ use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
+use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, RECONNECT_DELAY, STREAM_CHECK_INTERVAL};
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 
 use crate::{ChangeFilter, Diagnostics};
 
 const MAX_TOPICS: usize = 16;
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Statistics and subscribers change without a write. After this time, the stream reads its topics in any case.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(15);
 /// After an expensive answer, a topic rests this many times as long as the answer took.
 const REST_FACTOR: u32 = 10;
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-
 #[derive(Clone, Debug, PartialEq)]
 enum Topic {
     Revision,
@@ -123,7 +119,7 @@ impl WatchedTopic {
             Topic::Revision => TopicResponse::Revision { revision },
             Topic::Changes(subject) => {
                 let (filter, made_at) = match self.filter.take() {
-                    Some((filter, made_at)) if made_at.elapsed() < REFRESH_INTERVAL => (filter, made_at),
+                    Some((filter, made_at)) if made_at.elapsed() < KEEPALIVE_INTERVAL => (filter, made_at),
                     _ => (diagnostics.change_filter(caller, &subject).await?, Instant::now()),
                 };
                 let revision = diagnostics.last_change(caller, &filter);
@@ -182,7 +178,7 @@ impl TopicStream {
     async fn next(mut self) -> Option<(Vec<Event>, TopicStream)> {
         if self.revision.is_some() {
             tokio::select! {
-                () = tokio::time::sleep(CHECK_INTERVAL) => {}
+                () = tokio::time::sleep(STREAM_CHECK_INTERVAL) => {}
                 () = self.diagnostics.kernel.stopped() => return None,
             }
         }
@@ -195,8 +191,9 @@ impl TopicStream {
             kernel.members().is_provisional().then(|| kernel.service_generation())
         };
         let has_provisional_change = std::mem::replace(&mut self.generation, generation) != generation;
-        let is_due =
-            self.revision != Some(revision) || has_provisional_change || self.refreshed_at.elapsed() > REFRESH_INTERVAL;
+        let is_due = self.revision != Some(revision)
+            || has_provisional_change
+            || self.refreshed_at.elapsed() > KEEPALIVE_INTERVAL;
         if is_due {
             self.revision = Some(revision);
             self.refreshed_at = Instant::now();
@@ -216,7 +213,7 @@ impl TopicStream {
             }
             let response = watched.read(&self.diagnostics, &self.caller, revision).await;
             watched.is_due = false;
-            watched.rests_until = started + (started.elapsed() * REST_FACTOR).min(REFRESH_INTERVAL);
+            watched.rests_until = started + (started.elapsed() * REST_FACTOR).min(KEEPALIVE_INTERVAL);
             let response = response.unwrap_or_else(|error| TopicResponse::Failure {
                 status: error.code().status().as_u16(),
                 detail: error.to_string(),
@@ -267,7 +264,7 @@ impl Diagnostics {
         let first = if last_id > Some(self.kernel.revision()) {
             Event::default().event("reset").data("{}")
         } else {
-            Event::default().retry(RETRY_DELAY)
+            Event::default().retry(RECONNECT_DELAY)
         };
         let topics = TopicStream {
             diagnostics: self.clone(),

@@ -31,7 +31,7 @@ const MAX_FOLLOWERS_OF_ACCOUNT: usize = 16;
 /// A follower that has sent no request for this long counts as unresponsive.
 const MAX_SILENCE: Duration = Duration::from_secs(60);
 /// No record can be written without quorum, so a new leader first gives each follower this time to ask.
-const LEADER_GRACE: Duration = Duration::from_secs(60);
+const LEADER_GRACE: Duration = MAX_SILENCE;
 
 /// A drain that has to wait for the sites that follow this one.
 #[derive(Default)]

@@ -24,7 +24,6 @@ mod supervisor;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::future::join_all;
 use orana_access::Caller;
@@ -34,6 +33,7 @@ use orana_api::{ProblemCode, TimeSpan};
 use orana_catalog::{Exception, LinkRecord};
 use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::{Blocking, Kernel, SystemCaller, record_change};
 use orana_member::panic_policy::Mutex;
 use orana_member::supervisor::Supervisor;
@@ -52,9 +52,6 @@ pub use self::follower::{AppliedRevision, LinkProgress};
 pub use self::followers::{AwaitedDrain, FollowerRecord};
 pub(crate) use self::followers::{FollowerContacts, FollowersQuery};
 pub(crate) use self::supervisor::LinkStatusQuery;
-
-/// How often the followers that have stopped asking are looked for.
-const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The links of this site to others, and the sites that follow it.
 pub struct Sites {

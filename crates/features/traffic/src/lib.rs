@@ -12,10 +12,10 @@ pub(crate) mod test_calls;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_access::FairQueue;
 use orana_core::Secret;
+use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::{Blocking, Kernel, SystemCaller};
 use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
@@ -34,9 +34,6 @@ pub use rules::{
 pub use statistics::{CallRates, CallTotals, ErrorJump, GroupBy, is_monitor_interface, serve_monitor};
 pub(crate) use statistics::{RateCache, SeriesQuery, SeriesStore};
 pub use test_calls::methods_of;
-
-/// How often old call statistics are dropped, and the others are saved.
-const MAINTENANCE_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The settings of this feature.
 pub struct TrafficSettings {
@@ -81,7 +78,7 @@ impl Traffic {
     pub fn spawn_tasks(self: &Arc<Self>, system: &SystemCaller, tasks: &Supervisor) {
         system.spawn(tasks, "call-statistics", self, |traffic, system| async move {
             loop {
-                tokio::time::sleep(MAINTENANCE_INTERVAL).await;
+                tokio::time::sleep(CLEANUP_INTERVAL).await;
                 let now = system.member().expiry_time();
                 traffic
                     .write_statistics(move |statistics| statistics.maintain(now))

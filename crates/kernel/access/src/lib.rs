@@ -46,3 +46,6 @@ pub use setup_secret::SetupSecret;
 pub use single_sign_on::{SsoError, SsoSettings};
 pub use site_key::{SITE_KEY_PREFIX, site_key_of_token};
 pub use stream_limit::{StreamLimit, StreamPermit};
+
+/// How often a long-lived connection checks that its account still exists and has its permissions.
+pub const ACCOUNT_CHECK_INTERVAL: std::time::Duration = std::time::Duration::from_secs(1);

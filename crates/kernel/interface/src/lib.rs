@@ -22,6 +22,7 @@ pub mod fair_share;
 pub mod fixture;
 pub mod health_endpoint;
 mod instances;
+pub mod intervals;
 mod kernel;
 pub mod lookup;
 pub mod masking;

@@ -54,8 +54,11 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Maximum time for a member to report its load. The list of the members must not wait for a frozen one.
 const LOAD_TIMEOUT: Duration = Duration::from_millis(500);
-/// Delay before a starting member asks for the leader again.
-const LEADER_RETRY_DELAY: Duration = Duration::from_millis(20);
+/// How often a member reviews the membership: learners to promote, changes to complete, addresses to announce, and
+/// its own removal.
+const MEMBERSHIP_INTERVAL: Duration = Duration::from_millis(500);
+/// The delay before a request for the leader is sent again.
+pub(crate) const LEADER_RETRY_DELAY: Duration = Duration::from_millis(20);
 /// Time after which a starting member serves reads although it has found no leader. Elections take less.
 const MAX_LEADER_WAIT: Duration = Duration::from_secs(3);
 

@@ -20,7 +20,6 @@ use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -28,9 +27,9 @@ use orana_state::{Command, CommandAction, LeaseId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-pub(crate) use self::forwarded::ForwardRequest;
 use self::forwarded::{ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
+use crate::cluster::LEADER_RETRY_DELAY;
 use crate::error::{LeaderError, MemberError, UnknownOutcome};
 use crate::limits::disk_reserve::{DiskPriority, DiskReserve};
 use crate::peer::{CallError, MemberId};
@@ -39,6 +38,8 @@ use crate::raft::{CommandBatch, CommandEntry, Leadership, RaftEngine};
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 use crate::runtime::clock::wall_time;
 use crate::runtime::panic_policy::Mutex;
+
+pub(crate) use self::forwarded::ForwardRequest;
 
 /// Limits the time for which applying a batch blocks readers.
 const MAX_BATCH_COMMANDS: usize = 2048;
@@ -52,9 +53,6 @@ pub(crate) const MAX_UNAPPLIED_BATCHES: usize = 3;
 const MAX_UNAPPLIED_ENTRIES: usize = 1;
 /// A follower has one batch in the current entry, and one that waits at the leader for the next entry.
 const MAX_UNANSWERED_BATCHES: usize = 2;
-/// Delay before a rejected batch is sent again.
-const RETRY_DELAY: Duration = Duration::from_millis(20);
-
 pub(crate) struct Proposer {
     queue: Mutex<ProposalQueue>,
     filled: Notify,
@@ -307,7 +305,7 @@ impl Proposer {
                         tracing::debug!(batch = rejected, %reason, "a batch of commands was rejected; resending it");
                         let later = unapplied.iter_mut().filter(|batch| batch.batch.origin.number >= rejected);
                         later.for_each(|batch| batch.is_sent = false);
-                        retry_at = Some(Instant::now() + RETRY_DELAY);
+                        retry_at = Some(Instant::now() + LEADER_RETRY_DELAY);
                     }
                 }
                 () = wait_until(retry_at), if retry_at.is_some() => retry_at = None,

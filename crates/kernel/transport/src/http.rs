@@ -15,6 +15,7 @@ mod request_guard;
 mod server;
 mod session_cookie;
 mod stream;
+pub mod timeouts;
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};

@@ -1,10 +1,8 @@
 //! The permissions of `dubbo://` clients. The protocol has no credentials, so a client is anonymous, or the user of its
 //! certificate.
 
-use std::time::Duration;
-
 use orana_access::resources::DirectoryEntry;
-use orana_access::{Caller, Role};
+use orana_access::{ACCOUNT_CHECK_INTERVAL, Caller, Role};
 use orana_core::{RpcError, ServiceUrl};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{NodeLifetime, path};
@@ -12,8 +10,6 @@ use orana_state::{NodeLifetime, path};
 use crate::exception;
 use crate::layout::{self, RegistrationNode};
 use crate::query::{REGISTRY_SERVICES, SubscriptionQuery};
-
-const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks a call of the registry service before its URL is read.
 pub(crate) fn check_role(caller: &Caller, method: &str) -> Result<(), RpcError> {

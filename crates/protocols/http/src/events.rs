@@ -23,6 +23,7 @@ use orana_api::instances::TopicPosition;
 use orana_state::Zxid;
 use orana_transport::ApiError;
 use orana_transport::http::read_body;
+use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, RECONNECT_DELAY};
 use serde::Deserialize;
 use tokio::sync::watch;
 
@@ -38,13 +39,8 @@ const MAX_TOPICS: usize = 10_000;
 const MAX_BATCH_BYTES: usize = 1 << 20;
 /// The SDK ends a stream at a larger event, and with it all other subscriptions.
 const MAX_EVENT_BYTES: usize = 60 << 20;
-/// Interval of the comments that show clients and proxies that the connection works.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// A client with a lease learns that from its renewals. Many proxies end a stream after a silent minute.
 const LEASE_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(50);
-/// How long a client that has lost its connection waits before it connects again.
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-
 /// The parameters of a request.
 #[derive(Deserialize, utoipa::IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -244,7 +240,7 @@ impl EventStream {
             }
             Some((stream::iter(events?), stream))
         });
-        let events = stream::iter([Event::default().retry(RETRY_DELAY)]).chain(later.flatten());
+        let events = stream::iter([Event::default().retry(RECONNECT_DELAY)]).chain(later.flatten());
         let keep_alive = KeepAlive::new().interval(interval);
         Sse::new(events.map(Ok::<_, Infallible>))
             .keep_alive(keep_alive)

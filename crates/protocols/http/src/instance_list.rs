@@ -15,13 +15,11 @@ use orana_core::registry::tree;
 use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
 use orana_transport::ApiError;
+use orana_transport::http::timeouts::MAX_POLL_WAIT;
 use orana_transport::units::parse_duration;
 use serde::Deserialize;
 
 use crate::instance_server::{InstanceServer, NamespaceQuery, PathName, decode_path};
-
-/// Maximum time for which a request waits. Connections without traffic are closed later.
-const MAX_WAIT: Duration = Duration::from_secs(120);
 
 /// A client that waits stays a subscriber, although it sends nothing.
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(20);
@@ -56,7 +54,7 @@ pub(crate) async fn list(
     let directory = server.service_directory("service", &decode_path(service)?)?;
     let Query(query) = query?;
     let wait = match &query.wait {
-        Some(wait) => parse_duration(wait, &(Duration::ZERO..=MAX_WAIT))
+        Some(wait) => parse_duration(wait, &(Duration::ZERO..=MAX_POLL_WAIT))
             .map_err(|expected| ApiError::field("wait", format_args!("expected {expected}")))?,
         None => Duration::ZERO,
     };

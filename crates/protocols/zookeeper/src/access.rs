@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use orana_access::{AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind};
+use orana_access::{ACCOUNT_CHECK_INTERVAL, AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind};
 use orana_catalog::protected_spelling;
 use orana_core::registry::tree;
 use orana_member::panic_policy::Mutex;
@@ -24,8 +24,6 @@ use crate::auth;
 use crate::client_connection::ClientConnection;
 use crate::request_permissions::{self, RequestPermissions};
 use crate::response_queue::{CloseState, DeferredRequest};
-
-const ACCOUNT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The permissions of one connection.
 pub(crate) struct ConnectionPermissions {

@@ -1,10 +1,10 @@
 //! The task that follows the progress of all drains, and ends those whose time or process is over.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_core::audit::AuditEvent;
 use orana_kernel::SystemCaller;
+use orana_kernel::intervals::EXPIRY_INTERVAL;
 use orana_state::CommandAction;
 use orana_state::audit::AuditNote;
 use orana_transport::ApiResult;
@@ -12,13 +12,11 @@ use orana_transport::ApiResult;
 use super::{DrainRecord, drain_id, end_of_drain};
 use crate::Deployments;
 
-const INTERVAL: Duration = Duration::from_millis(500);
-
 impl Deployments {
     /// Each member keeps its own observations. Only the leader writes.
     pub(crate) async fn follow_drains(self: Arc<Self>, system: SystemCaller) {
         loop {
-            tokio::time::sleep(INTERVAL).await;
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
             let records = system.records();
             let (drains, revision) = (DrainRecord::all(&records).drains, records.revision());
             drop(records);

@@ -12,6 +12,7 @@ use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, Unre
 use orana_core::Timestamp;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
+use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -22,7 +23,6 @@ use tokio::time::MissedTickBehavior;
 
 use crate::Deployments;
 
-const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 /// Limits the writes that clean up after the readiness gates of one namespace.
 const DEPARTURES_PER_CLEANUP: usize = 500;
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);

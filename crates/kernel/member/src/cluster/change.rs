@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::formation::PeerStatus;
-use super::{CALL_TIMEOUT, ClusterMember};
+use super::{CALL_TIMEOUT, ClusterMember, MEMBERSHIP_INTERVAL};
 use crate::cluster::membership::{ChangeError, ChangeRequest, MemberReport, MemberRole, check_change};
 use crate::health::StateCheck;
 use crate::peer::{CallError, ConnectionPurpose, MemberId};
@@ -18,10 +18,6 @@ use crate::raft::{Leadership, method};
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time after which a new leader knows the state of the others.
 const LEARNING_TIME: Duration = Duration::from_millis(500);
-/// Interval at which a leader looks for learners that have caught up.
-const PROMOTION_INTERVAL: Duration = Duration::from_millis(500);
-/// Delay after which another task completes a change of the members.
-const COMPLETION_DELAY: Duration = Duration::from_millis(500);
 /// Interval at which a leader checks whether it is fit to lead.
 const FITNESS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -214,7 +210,7 @@ pub(super) async fn step_down_while_unfit(member: Arc<ClusterMember>) {
 pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
     let mut previous = None;
     loop {
-        tokio::time::sleep(COMPLETION_DELAY).await;
+        tokio::time::sleep(MEMBERSHIP_INTERVAL).await;
         let half = member.raft.half_change().filter(|_| member.raft.leader().is_own());
         if half.is_some()
             && half == previous
@@ -229,7 +225,7 @@ pub(super) async fn complete_changes(member: Arc<ClusterMember>) {
 /// Makes learners voters once they have received the log. A learner that answers at the address of a lost
 /// voter takes its place, because the disk of that voter was wiped.
 pub(super) async fn promote_learners(member: Arc<ClusterMember>) {
-    let mut timer = tokio::time::interval(PROMOTION_INTERVAL);
+    let mut timer = tokio::time::interval(MEMBERSHIP_INTERVAL);
     timer.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         timer.tick().await;

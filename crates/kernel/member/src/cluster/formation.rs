@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use super::{CALL_TIMEOUT, ClusterMember, decode, encode, timeout_of};
+use super::{CALL_TIMEOUT, ClusterMember, MEMBERSHIP_INTERVAL, decode, encode, timeout_of};
 use crate::cluster::membership::{
     ChangeError, ExpectedPeer, FormationDecision, MemberAddresses, PeerPhase, PeerResponse, WaitReason,
     decide_formation,
@@ -24,9 +24,6 @@ use crate::store::{MemberIdentity, StoreError};
 const FORMATION_INTERVAL: Duration = Duration::from_millis(100);
 /// Interval at which a waiting member repeats its reason in the log.
 const WAITING_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// Delay before the addresses of this member are announced again.
-const ANNOUNCEMENT_INTERVAL: Duration = Duration::from_millis(500);
-
 /// The status that others receive while this member has no cluster.
 #[derive(Default)]
 pub(super) struct FormationStatus {
@@ -409,7 +406,7 @@ pub(super) async fn announce_addresses(member: Arc<ClusterMember>, peers: Vec<St
             let is_missing = |peer: &ExpectedPeer| matches!(peer.response, PeerResponse::Missing(_));
             // The name of this member may not resolve yet.
             if member.formation.lock().addresses.peer.is_empty() && asked.iter().any(is_missing) {
-                tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;
+                tokio::time::sleep(MEMBERSHIP_INTERVAL).await;
                 continue;
             }
         }
@@ -428,6 +425,6 @@ pub(super) async fn announce_addresses(member: Arc<ClusterMember>, peers: Vec<St
         if let Err(reason) = announced {
             tracing::debug!(%reason, "the addresses of this member are not known to the others yet");
         }
-        tokio::time::sleep(ANNOUNCEMENT_INTERVAL).await;
+        tokio::time::sleep(MEMBERSHIP_INTERVAL).await;
     }
 }

@@ -5,15 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::{ClusterMember, RESPONSE_TIMEOUT, decode};
+use super::{ClusterMember, MEMBERSHIP_INTERVAL, RESPONSE_TIMEOUT, decode};
 use crate::error::StartError;
 use crate::peer::{ConnectionPurpose, HandshakeRejection, MemberId, PeerError, PeerService};
 use crate::raft::method;
 use crate::runtime::blocking::block_in_place;
 use crate::runtime::supervisor::Supervisor;
 
-/// Interval at which the rejections of other members are counted.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of successive checks that must have the same result. A member that has just joined is rejected until
 /// the others know it.
 const REQUIRED_CHECKS: usize = 3;
@@ -130,7 +128,7 @@ impl ClusterMember {
 pub(super) async fn watch_removal(member: Arc<ClusterMember>) {
     let mut checks = 0;
     while member.removal().is_none() {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        tokio::time::sleep(MEMBERSHIP_INTERVAL).await;
         match member.find_removal() {
             None => checks = 0,
             Some(_) if checks + 1 < REQUIRED_CHECKS => checks += 1,
@@ -143,7 +141,7 @@ pub(super) async fn watch_removal(member: Arc<ClusterMember>) {
 pub(super) async fn watch_other_clusters(member: Arc<ClusterMember>) {
     let mut failing_since = None;
     while member.removal().is_none() && member.raft.members().len() == 1 {
-        tokio::time::sleep(CHECK_INTERVAL).await;
+        tokio::time::sleep(MEMBERSHIP_INTERVAL).await;
         match member.check_other_clusters().await {
             Ok(()) => failing_since = None,
             Err(_) if failing_since.get_or_insert_with(Instant::now).elapsed() < OTHER_CLUSTER_GRACE => {}

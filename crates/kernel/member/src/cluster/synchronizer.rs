@@ -9,14 +9,11 @@ use orana_state::{CommandEffect, CommandOutcome};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::cluster::ClusterMember;
+use crate::cluster::{ClusterMember, LEADER_RETRY_DELAY};
 use crate::error::MemberError;
 use crate::replica::{Completion, PendingCompletion, Replica, fail_completions};
 use crate::runtime::panic_policy::Mutex;
 use crate::watches::wakeup::PendingWakeups;
-
-/// Delay before the question is repeated while there is no leader.
-const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 #[derive(Default)]
 pub(crate) struct Synchronizer {
@@ -55,7 +52,7 @@ impl Synchronizer {
             let deadline = Instant::now() + timeout;
             let outcome = loop {
                 match member.synchronize().await {
-                    Err(_) if Instant::now() < deadline => tokio::time::sleep(RETRY_DELAY).await,
+                    Err(_) if Instant::now() < deadline => tokio::time::sleep(LEADER_RETRY_DELAY).await,
                     outcome => break outcome,
                 }
             };

@@ -1,7 +1,5 @@
 //! Reads the body of a request, with a limit for its size and its time.
 
-use std::time::Duration;
-
 use axum::body::{Body, HttpBody};
 use axum::http::StatusCode;
 use bytes::{Bytes, BytesMut};
@@ -9,14 +7,12 @@ use futures_util::{StreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 
 use crate::ApiError;
+use crate::http::timeouts::BODY_TIMEOUT;
 
 /// Maximum size of a body that describes one thing.
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// Bytes that are read of a larger body. Most clients read the response only after they have sent everything.
 const MAX_IGNORED_BYTES: usize = 32 << 20;
-/// Time in which a client must send the body.
-const BODY_TIMEOUT: Duration = Duration::from_secs(30);
-
 /// Reads the whole body.
 pub async fn read_body(body: Body) -> Result<Bytes, ApiError> {
     read_limited_body(body, MAX_BODY_BYTES).await

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll};
-use std::time::Duration;
 
 use orana_tls::AcceptedStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -15,10 +14,7 @@ use tokio::task::coop::unconstrained;
 use tokio::time::Sleep;
 
 use crate::admission::ByteClaim;
-
-/// Time after which a connection without traffic is closed. Longer than each request takes, and than the
-/// minute between two requests of Prometheus.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(150);
+use crate::http::timeouts::IDLE_TIMEOUT;
 
 /// An accepted connection. It fails if the server has sent nothing for [`IDLE_TIMEOUT`]. Received bytes do
 /// not count, so a client cannot keep the connection with an endless request.

@@ -2,7 +2,6 @@
 //! can be a multipart form.
 
 use std::str::FromStr;
-use std::time::Duration;
 
 use axum::body::{Body, HttpBody, to_bytes};
 use axum::extract::Request;
@@ -10,12 +9,10 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use bytes::Bytes;
 use orana_core::percent;
+use orana_transport::http::timeouts::BODY_TIMEOUT;
 use orana_wire::nacos::{FormError, FormFields};
 
 use crate::naming::NamingError;
-
-/// Time in which a client must send the body.
-const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The parameters and headers of a request.
 #[derive(Debug, Default)]

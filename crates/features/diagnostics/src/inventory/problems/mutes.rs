@@ -13,6 +13,7 @@ use orana_catalog::{DEFAULT_GROUP, FeatureRecord, Records, ServiceId, applicatio
 use orana_core::audit::{AuditEvent, AuditedProblem};
 use orana_core::{NamespaceId, Timestamp};
 use orana_deployments::proven_providers;
+use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::lookup::ServiceRef;
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::wall_time;
@@ -23,7 +24,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::Diagnostics;
 
-const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 const DEFAULT_DURATION: Duration = Duration::from_hours(24);
 const MAX_DURATION: Duration = Duration::from_hours(90 * 24);
 /// The retirement of a service that no longer exists is kept for this long, because clients may still ask for it.

@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use orana_access::ProtocolKind;
 use orana_catalog::{ClientLabel, ConfigListener};
 use orana_member::MemberError;
+use orana_transport::http::timeouts::MAX_POLL_WAIT;
 use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 
@@ -20,7 +21,6 @@ const MAX_CONFIGS: usize = 10_000;
 /// The response arrives this much earlier than the client gives up.
 const MARGIN: Duration = Duration::from_millis(500);
 const MIN_TIMEOUT: Duration = Duration::from_secs(10);
-const MAX_TIMEOUT: Duration = Duration::from_secs(120);
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) async fn listen(request: ConfigRequest) -> Response {
@@ -66,7 +66,7 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
     let shed = adapter.catalog.member().shed((address, poll.first_key().cloned()));
     let keys = tokio::select! {
         keys = has_changed => keys,
-        () = tokio::time::sleep(timeout.saturating_sub(MARGIN).clamp(MIN_TIMEOUT, MAX_TIMEOUT)) => Vec::new(),
+        () = tokio::time::sleep(timeout.saturating_sub(MARGIN).clamp(MIN_TIMEOUT, MAX_POLL_WAIT)) => Vec::new(),
         () = shed => return failure(ApiVersion::V1, &MemberError::NoQuorum.into()),
         _ = stopping.wait_for(|stopping| *stopping) => Vec::new(),
     };
