@@ -53,7 +53,7 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
         let mut cluster = ProtocolCluster::start(
             scenario,
             3,
-            &[("max-outstanding-bytes", "2048"), ("max-request-bytes", "2048")],
+            &[("max-received-bytes", "4096"), ("max-request-bytes", "2048")],
         )?;
         let (followers, leader) = cluster.members.roles()?;
         let (ports, runtime) = (cluster.ports[leader], Runtime::new()?);
@@ -62,7 +62,7 @@ fn a_new_client_of_a_busy_member_is_told_when_to_return() {
         followers
             .iter()
             .try_for_each(|follower| cluster.members.pause(*follower))?;
-        for _ in 0..2 {
+        for _ in 0..3 {
             writer.send(&requests::set_data("/", &[0; 1_500]))?;
         }
         std::thread::sleep(Duration::from_secs(1));

@@ -358,7 +358,7 @@ fn one_address_has_a_bounded_number_of_long_polls() {
     run_scenario("admission-polls", 0, |scenario| {
         let settings = [
             ("max-connections-per-address", "4"),
-            ("max-requests-per-connection", "4"),
+            ("test-max-requests-per-connection", "4"),
             ("anonymous", "http"),
             ("trusted-proxies", "127.0.0.1,127.9.0.200"),
         ];
@@ -448,7 +448,7 @@ fn clients_cannot_take_the_files_of_the_store() {
         command
             .args(["-c", "ulimit -n 256 && exec \"$@\"", "sh"])
             .arg(paths::orana_binary()?);
-        command.args(["server", "--snapshot-log-entries", "20"]);
+        command.args(["server", "--test-snapshot-log-entries", "20"]);
         let ProtocolPorts {
             zookeeper,
             dubbo,

@@ -84,7 +84,7 @@ fn server(scenario: &TestScenario, disk: &MemoryDisk, reserve: &str, snapshot: &
         .setting(ServerProduct::Orana, "max-session-timeout", "120s")
         .setting(ServerProduct::Orana, "write-timeout", "2s")
         .setting(ServerProduct::Orana, "disk-reserve", reserve)
-        .setting(ServerProduct::Orana, "snapshot-log-bytes", snapshot);
+        .setting(ServerProduct::Orana, "test-snapshot-log-bytes", snapshot);
     scenario.start_server(setup)
 }
 

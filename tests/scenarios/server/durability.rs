@@ -68,7 +68,7 @@ fn setup() -> Result<ServerSetup> {
     Ok(ServerSetup::new(ServerProduct::under_test())
         .tick(TICK)
         .setting(ServerProduct::Orana, "max-session-timeout", "30s")
-        .setting(ServerProduct::Orana, "snapshot-log-entries", "20")
+        .setting(ServerProduct::Orana, "test-snapshot-log-entries", "20")
         .setting(ServerProduct::Orana, "disk-reserve", "1MiB")
         .setting(ServerProduct::Zookeeper, "maxSessionTimeout", "30000")
         .setting(ServerProduct::Zookeeper, "snapCount", "500"))

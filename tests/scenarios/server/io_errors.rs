@@ -52,7 +52,7 @@ fn run_failures(name: &str, failure: DiskFailure) {
             .data(&disk.path().join("data"))
             .tick(TICK)
             .setting(ServerProduct::Orana, "max-session-timeout", "30s")
-            .setting(ServerProduct::Orana, "snapshot-log-entries", "20")
+            .setting(ServerProduct::Orana, "test-snapshot-log-entries", "20")
             .setting(ServerProduct::Orana, "disk-reserve", "1MiB");
         let mut server = scenario.start_server(setup)?;
         let seed = seed()?;

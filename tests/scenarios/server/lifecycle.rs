@@ -231,7 +231,7 @@ type CorruptionFn = fn(&Path) -> Result<PathBuf>;
 fn a_corrupt_data_directory_is_rejected_with_the_file_and_the_next_step() {
     run_scenario("life-corruption", 0, |scenario| {
         let setup = orana()
-            .setting(ServerProduct::Orana, "snapshot-log-bytes", "256KiB")
+            .setting(ServerProduct::Orana, "test-snapshot-log-bytes", "256KiB")
             .tick(Duration::from_millis(100));
         let mut server = scenario.start_server(setup)?;
         let data = server.data();

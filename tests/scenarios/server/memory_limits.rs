@@ -337,7 +337,7 @@ fn open_stream(ports: ProtocolPorts, topics: &Value) -> Result<BufReader<TcpStre
 
 #[tier(basic)]
 fn a_client_with_too_many_subscriptions_is_rejected_and_the_others_subscribe() {
-    let settings = [(SHARE_SETTING, "3MiB"), ("dubbo-max-callbacks", "10000")];
+    let settings = [(SHARE_SETTING, "3MiB")];
     with_server("subscription-share", &settings, |cluster, clients| {
         let names = |prefix: &str, count: usize| -> Vec<String> {
             (0..count)

@@ -386,7 +386,7 @@ fn unresponsive_clients_and_clients_that_do_not_read_are_disconnected_without_ef
 #[tier(basic)]
 fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
     run_scenario("simple-limits", 0, |scenario| {
-        let settings = [("dubbo-max-registrations", "2"), ("dubbo-max-callbacks", "2")];
+        let settings = [("dubbo-max-urls", "2")];
         let mut registry = RegistryServer::start(scenario, &settings)?;
         let mut client = registry.client(Apache)?;
         let rejection = |result: Result<()>| result.err().map(|error| error.to_string()).unwrap_or_default();
@@ -394,7 +394,7 @@ fn limits_are_named_in_errors_and_bad_requests_get_a_response() {
         client.register(&provider(2, ""))?;
         client.register(&provider(1, ""))?;
         let received = rejection(client.register(&provider(3, "")));
-        ensure!(received.contains("dubbo-max-registrations"), "{received}");
+        ensure!(received.contains("dubbo-max-urls"), "{received}");
         client.unregister(&provider(1, ""))?;
         client.register(&provider(3, ""))?;
         client.subscribe(&consumer("&group=a"), 1)?;

@@ -402,9 +402,9 @@ impl TestServer {
 
     fn orana_config(&self) -> ConfigSources {
         let mut text = String::new();
-        if !self.setup.settings().any(|(key, _)| key == "reap-interval") {
+        if !self.setup.settings().any(|(key, _)| key == "test-reap-interval") {
             // Every second instead of every minute, as for ZooKeeper below.
-            text.push_str("reap-interval = \"1s\"\n");
+            text.push_str("test-reap-interval = \"1s\"\n");
         }
         // The default ports belong to no test.
         for key in ["nacos", "eureka"] {

@@ -159,14 +159,10 @@ pub struct ServerConfig {
     pub max_subscription_bytes: usize,
     /// The limits of all client ports.
     pub transport: TransportSettings,
-    /// Maximum bytes of accepted but unanswered requests, over all connections.
-    pub max_outstanding_bytes: usize,
     /// How long registrations of a `dubbo://` application remain after its connection has closed.
     pub dubbo_grace: Duration,
-    /// Maximum number of URLs that one `dubbo://` connection may register.
-    pub dubbo_max_registrations: usize,
-    /// Maximum number of subscriptions of one `dubbo://` connection.
-    pub dubbo_max_callbacks: usize,
+    /// The most registrations of one `dubbo://` connection, and the most subscriptions.
+    pub dubbo_max_urls: usize,
     /// Whether missing directories of a Dubbo registry are created with the first ephemeral node below them.
     pub dubbo_directories: bool,
     /// How long the changes of a busy service may be held back to coalesce them; zero disables this.
@@ -232,8 +228,7 @@ impl ServerConfig {
         DubboSettings {
             transport: self.transport.clone(),
             grace: self.dubbo_grace,
-            max_registrations: self.dubbo_max_registrations,
-            max_callbacks: self.dubbo_max_callbacks,
+            max_urls: self.dubbo_max_urls,
         }
     }
 
@@ -471,11 +466,9 @@ impl Default for ServerConfig {
             namespace_quotas: orana_member::NamespaceQuotas::default(),
             max_subscription_bytes: 0,
             transport: TransportSettings::default(),
-            max_outstanding_bytes: 64 << 20,
             dubbo_grace: Duration::ZERO,
-            dubbo_max_registrations: 10_000,
             // Dubbo's client-side default (`callbacks`).
-            dubbo_max_callbacks: 10_000,
+            dubbo_max_urls: 10_000,
             dubbo_directories: true,
             max_push_delay: Duration::from_secs(1),
             reap_interval: Duration::from_secs(60),
@@ -528,7 +521,6 @@ impl LoadedConfig {
     fn check(&self) -> Result<(), ServerConfigError> {
         let config = &self.config;
         let (min, max) = (config.min_session_timeout(), config.max_session_timeout());
-        let (request, outstanding) = (config.transport.max_request_bytes, config.max_outstanding_bytes);
         let encrypted_port = config.client_ports().find(|(.., tls)| *tls != TlsMode::Off);
         let problem = if config.dev
             && let Some(key) = config.setting_that_excludes_dev()
@@ -595,11 +587,6 @@ impl LoadedConfig {
             format!(
                 "`min-remaining-percent` ({}) must not exceed 100",
                 config.min_remaining_percent
-            )
-        } else if outstanding < request {
-            format!(
-                "`max-outstanding-bytes` ({outstanding}) must be at least `max-request-bytes` ({request}), otherwise \
-                 the largest request could never be accepted"
             )
         } else {
             return Ok(());

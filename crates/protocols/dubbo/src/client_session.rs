@@ -115,7 +115,7 @@ impl ClientSession {
     /// Registers a URL until it is unregistered or the session ends.
     pub(crate) async fn register(&self, url: &ServiceUrl) -> Result<(), RpcError> {
         let node = RegistrationNode::from_url(url)?;
-        let limit = self.adapter.config.max_registrations;
+        let limit = self.adapter.config.max_urls;
         let fresh = {
             let mut state = self.state.lock();
             if state.closed {
@@ -123,11 +123,7 @@ impl ClientSession {
             }
             let known = state.registered.contains_key(&node.path);
             if !known && state.registered.len() >= limit {
-                return Err(exception::limit_reached(
-                    "registrations",
-                    "dubbo-max-registrations",
-                    limit,
-                ));
+                return Err(exception::limit_reached("registrations", "dubbo-max-urls", limit));
             }
             state.registered.insert(node.path.clone(), node.clone()).is_none()
         };
@@ -166,14 +162,14 @@ impl ClientSession {
             .share
             .reserve_subscription(key.0.len())
             .map_err(exception::over_share)?;
-        let limit = self.adapter.config.max_callbacks;
+        let limit = self.adapter.config.max_urls;
         let (subscription, before) = {
             let mut state = self.state.lock();
             if state.closed {
                 return Err(exception::connection_closed());
             }
             if state.subscriptions.len() >= limit && !state.subscriptions.contains_key(&key) {
-                return Err(exception::limit_reached("subscriptions", "dubbo-max-callbacks", limit));
+                return Err(exception::limit_reached("subscriptions", "dubbo-max-urls", limit));
             }
             let number = self.adapter.next_id();
             let subscription =

@@ -62,7 +62,7 @@ impl RegistryService {
         ServiceUrl::builder("dubbo", "127.0.0.1")
             .port(port)
             .path(interface)
-            .set("callbacks", self.adapter.config.max_callbacks)
+            .set("callbacks", self.adapter.config.max_urls)
             .set("interface", interface)
             .set("methods", METHODS.join(","))
             .set("subscribe.1.callback", true)

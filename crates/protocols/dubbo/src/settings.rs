@@ -11,8 +11,6 @@ pub struct DubboSettings {
     pub transport: TransportSettings,
     /// How long registrations remain after their connection has closed.
     pub grace: Duration,
-    /// The maximum number of URLs that one connection may register.
-    pub max_registrations: usize,
-    /// The maximum number of subscriptions of one connection.
-    pub max_callbacks: usize,
+    /// The most registrations of one connection, and the most subscriptions.
+    pub max_urls: usize,
 }

@@ -31,8 +31,7 @@ fn adapter(member: &MemberHandle) -> Arc<DubboAdapter> {
             ..TransportSettings::default()
         },
         grace: Duration::ZERO,
-        max_registrations: 100,
-        max_callbacks: 100,
+        max_urls: 10_000,
     };
     let access = orana_access::AccessControl::new(member.clone(), orana_access::AccessPolicy::open_on_loopback());
     DubboAdapter::new(member.clone(), Arc::new(settings), access)

@@ -64,7 +64,7 @@ impl Member {
             ("mass-expiry-clients", "2".to_owned()),
             ("drain-apply-dubbo", "500ms".to_owned()),
             ("drain-apply-other", "500ms".to_owned()),
-            ("snapshot-log-entries", plan.snapshot_entries.to_string()),
+            ("test-snapshot-log-entries", plan.snapshot_entries.to_string()),
             // The defaults of these depend on the real host. A hostile account leaves each other account at least 1 % of
             // the state for configs, and the teams publish about 20 KB.
             (

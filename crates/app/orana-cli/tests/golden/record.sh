@@ -11,7 +11,7 @@ orana() { "$program" "$@"; }
 
 # With so few entries per snapshot, the directory has a snapshot and a log that continues it.
 "$program" server --data data --http "$ORANA_SERVER" --zookeeper 127.0.0.1:0 --nacos 127.0.0.1:18848 --eureka off \
-    --snapshot-log-entries 12 &
+    --test-snapshot-log-entries 12 &
 server=$!
 trap 'kill $server 2>/dev/null || true; rm -r "$work"' EXIT
 until orana status --check ready; do sleep 1; done

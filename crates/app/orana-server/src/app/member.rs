@@ -100,7 +100,7 @@ pub(super) fn member_config(config: &ServerConfig) -> MemberConfig {
         // The shortest session must get several confirmations from the leader within its timeout.
         tick: config.tick_time.min(config.min_session_timeout() / 2),
         max_push_delay: config.max_push_delay,
-        max_outstanding_bytes: config.max_outstanding_bytes,
+        max_outstanding_bytes: config.transport.received_bytes_limit(),
         disk_reserve: config.disk_reserve as u64,
         snapshot_log_bytes: config.snapshot_log_bytes as u64,
         snapshot_log_entries: config.snapshot_log_entries as u64,

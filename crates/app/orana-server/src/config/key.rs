@@ -625,17 +625,7 @@ pub const KEYS: &[SettingKey] = &[
         name: "max-received-bytes",
         doc: "Maximum bytes of incomplete and waiting requests over all ports; beyond it, the connection that has \
          held the most is closed",
-        field: SettingField::Size(|c| &mut c.transport.max_received_bytes, 1 << 20..=usize::MAX),
-    },
-    SettingKey {
-        name: "max-outstanding-bytes",
-        doc: "Maximum bytes of outstanding requests over all connections; reading pauses at this limit",
-        field: SettingField::Size(|c| &mut c.max_outstanding_bytes, 1024..=usize::MAX),
-    },
-    SettingKey {
-        name: "max-requests-per-connection",
-        doc: "Maximum number of outstanding requests per connection; reading pauses at this limit",
-        field: SettingField::Count(|c| &mut c.transport.max_requests_per_connection, 1),
+        field: SettingField::Size(|c| &mut c.transport.max_received_bytes, 1024..=usize::MAX),
     },
     SettingKey {
         name: "max-out-queue-bytes",
@@ -668,14 +658,9 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::Duration(|c| &mut c.dubbo_grace, Duration::ZERO..=MAX_DUBBO_SESSION_TIMEOUT),
     },
     SettingKey {
-        name: "dubbo-max-registrations",
-        doc: "Maximum number of registered URLs per dubbo:// connection; more are rejected",
-        field: SettingField::Count(|c| &mut c.dubbo_max_registrations, 1),
-    },
-    SettingKey {
-        name: "dubbo-max-callbacks",
-        doc: "Maximum number of subscriptions per dubbo:// connection; more are rejected",
-        field: SettingField::Count(|c| &mut c.dubbo_max_callbacks, 1),
+        name: "dubbo-max-urls",
+        doc: "Maximum number of registrations per dubbo:// connection, and of subscriptions; more are rejected",
+        field: SettingField::Count(|c| &mut c.dubbo_max_urls, 1),
     },
     SettingKey {
         name: "dubbo-directories",
@@ -688,11 +673,6 @@ pub const KEYS: &[SettingKey] = &[
         doc: "How long changes of a busy service may be held back to coalesce them, for ZooKeeper, Nacos and Eureka \
               clients; the first change is never delayed, and 0 turns coalescing off",
         field: SettingField::Duration(|c| &mut c.max_push_delay, PUSH_DELAY),
-    },
-    SettingKey {
-        name: "reap-interval",
-        doc: "Interval at which empty container nodes and expired TTL nodes are deleted",
-        field: SettingField::Duration(|c| &mut c.reap_interval, ANY_DURATION),
     },
     SettingKey {
         name: "four-letter-words",
@@ -709,16 +689,6 @@ pub const KEYS: &[SettingKey] = &[
         name: "disk-reserve",
         doc: "Free disk space below which writes are rejected; reads still work",
         field: SettingField::Size(|c| &mut c.disk_reserve, 0..=usize::MAX),
-    },
-    SettingKey {
-        name: "snapshot-log-bytes",
-        doc: "Size of the log at which a snapshot is taken and the log is truncated",
-        field: SettingField::Size(|c| &mut c.snapshot_log_bytes, 1024..=usize::MAX),
-    },
-    SettingKey {
-        name: "snapshot-log-entries",
-        doc: "Number of log entries at which a snapshot is taken and the log is truncated",
-        field: SettingField::Count(|c| &mut c.snapshot_log_entries, 1),
     },
     SettingKey {
         name: "reconfig",
@@ -739,5 +709,25 @@ pub const KEYS: &[SettingKey] = &[
         name: "test-upgrade-format",
         doc: "Only for tests of upgrades: the log format that this member claims to read; 0 is the real one",
         field: SettingField::Count(|c| &mut c.test_upgrade_format, 0),
+    },
+    SettingKey {
+        name: "test-snapshot-log-bytes",
+        doc: "Only for tests: size of the log at which a snapshot is taken and the log is truncated",
+        field: SettingField::Size(|c| &mut c.snapshot_log_bytes, 1024..=usize::MAX),
+    },
+    SettingKey {
+        name: "test-snapshot-log-entries",
+        doc: "Only for tests: number of log entries at which a snapshot is taken and the log is truncated",
+        field: SettingField::Count(|c| &mut c.snapshot_log_entries, 1),
+    },
+    SettingKey {
+        name: "test-reap-interval",
+        doc: "Only for tests: interval at which empty container nodes and expired TTL nodes are deleted",
+        field: SettingField::Duration(|c| &mut c.reap_interval, ANY_DURATION),
+    },
+    SettingKey {
+        name: "test-max-requests-per-connection",
+        doc: "Only for tests: maximum number of outstanding requests per connection; reading pauses at this limit",
+        field: SettingField::Count(|c| &mut c.transport.max_requests_per_connection, 1),
     },
 ];

@@ -189,8 +189,8 @@ fn an_invalid_value_is_rejected_with_the_accepted_values() {
         ("max-request-bytes", "3GiB", "at most"),
         ("max-request-bytes", "12", "at least"),
         ("max-request-bytes", "1MX", "`64MiB`"),
-        ("max-requests-per-connection", "0", "at least 1"),
-        ("max-requests-per-connection", "-1", "at least 1"),
+        ("test-max-requests-per-connection", "0", "at least 1"),
+        ("test-max-requests-per-connection", "-1", "at least 1"),
         ("log-level", "loud", "`trace`"),
         ("log-format", "xml", "`text`, `json`"),
         ("four-letter-words", "ruok,rm", "`ruok`"),
@@ -283,7 +283,6 @@ fn contradictory_values_are_rejected() {
         "`min-session-timeout` (50s) must not exceed `max-session-timeout` (40s)"
     );
     assert!(rejection(&flag("min-remaining-percent", "101")).contains("must not exceed 100"));
-    assert!(rejection(&flag("max-outstanding-bytes", "4096")).contains("could never be accepted"));
     let mut sources = flag("zookeeper", "off");
     sources
         .flags

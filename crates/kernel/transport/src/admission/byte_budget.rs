@@ -71,10 +71,7 @@ struct ClaimedBytes {
 
 impl ByteBudget {
     pub(super) fn of_requests(config: &TransportSettings) -> ByteBudget {
-        let limit = config
-            .max_received_bytes
-            .max(config.max_request_bytes.saturating_mul(2));
-        ByteBudget::new("max-received-bytes", limit)
+        ByteBudget::new("max-received-bytes", config.received_bytes_limit())
     }
 
     pub(super) fn of_responses(config: &TransportSettings) -> ByteBudget {

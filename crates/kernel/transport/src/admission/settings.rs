@@ -37,6 +37,14 @@ pub struct HostCapacity {
     pub memory_bytes: usize,
 }
 
+impl TransportSettings {
+    /// The limit in bytes for incomplete requests, and again for writes that wait for the log. It always has room for two
+    /// requests of the maximum size.
+    pub fn received_bytes_limit(&self) -> usize {
+        self.max_received_bytes.max(self.max_request_bytes.saturating_mul(2))
+    }
+}
+
 impl Default for TransportSettings {
     fn default() -> TransportSettings {
         TransportSettings {

@@ -44,7 +44,7 @@ public final class OranaServer {
         this.port = port;
         set("tick-time", tickMillis + "ms");
         set("max-connections-per-address", Integer.toString(maxConnectionsPerAddress));
-        set("reap-interval", Integer.getInteger("znode.container.checkIntervalMs", 60_000) + "ms");
+        set("test-reap-interval", Integer.getInteger("znode.container.checkIntervalMs", 60_000) + "ms");
         set("handshake-timeout", Integer.getInteger("zookeeper.nio.sessionlessCnxnTimeout", 10_000) + "ms");
         set("super-digest", System.getProperty(SUPER_DIGEST_PROPERTY));
         set("reconfig", Boolean.toString(QuorumPeerConfig.isReconfigEnabled()));
