@@ -1,39 +1,31 @@
 //! Finds the page of a path. The first segment selects a module, and its function `open` gets the other segments.
 
-mod access;
-mod addresses;
-mod applications;
-pub(crate) mod changes;
-mod clients;
+mod accounts;
 mod cluster;
-mod configs;
-mod events;
-mod gates;
-mod instances;
-mod login;
-mod monitor;
-mod namespaces;
-mod oidc;
-mod overview;
-mod rollouts;
-mod rules;
-mod search;
+pub(crate) mod configs;
+mod deployments;
+mod diagnostics;
 mod section;
-mod services;
+mod sites;
 mod subject;
-mod timeline;
-mod transfer;
-mod tree;
-mod webhooks;
+mod traffic;
 
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{Problem, ProblemCode, message};
-pub(crate) use section::Section;
-pub(crate) use subject::shown_subject;
 
+use self::accounts::{login, oidc};
+use self::configs::{changes, rollouts, transfer};
+use self::deployments::gates;
+use self::diagnostics::{
+    addresses, applications, clients, instances, namespaces, overview, search, services, timeline, tree, webhooks,
+};
+use self::traffic::{monitor, rules};
 use crate::form::decode_segment;
 use crate::page::{PageResponse, PageResult};
 use crate::request::{ApiResult, PageRequest};
+
+pub(crate) use section::Section;
+pub(crate) use subject::shown_subject;
 
 pub(crate) fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
     let path = request.path.strip_suffix('/').unwrap_or(&request.path);
@@ -75,7 +67,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["login", "oidc"] => Box::pin(oidc::start(request)).await,
         ["login", "oidc", "callback"] => Box::pin(oidc::finish(request)).await,
         ["change"] => Box::pin(rules::rule_template(request)).await,
-        ["access", rest @ ..] => Box::pin(access::open(request, rest)).await,
+        ["access", rest @ ..] => Box::pin(accounts::open(request, rest)).await,
         ["addresses", rest @ ..] => Box::pin(addresses::open(request, rest)).await,
         ["applications", rest @ ..] => Box::pin(applications::open(request, rest)).await,
         ["changes", rest @ ..] => Box::pin(changes::open(request, rest)).await,

@@ -2,7 +2,6 @@
 
 mod charts;
 mod headline;
-mod sites;
 
 use std::collections::BTreeSet;
 
@@ -12,6 +11,7 @@ use orana_api::cluster::{ClusterHealth, GetClusterHealth, GetMetricHistory, Memb
 use orana_api::overview::{Diagnostic, DiagnosticLevel, GetSelfCheck, OpenProblem, OpenProblemKind};
 
 use self::headline::VoterCount;
+use super::sites::links;
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult};
 use crate::request::PageRequest;
@@ -94,7 +94,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
             .retain(|diagnostic| diagnostic.level != DiagnosticLevel::Ok);
         diagnostics = Some(check.diagnostics);
     }
-    let sites = sites::card(request).await;
+    let sites = links::card(request).await;
     let template = ClusterTemplate {
         request,
         sites,

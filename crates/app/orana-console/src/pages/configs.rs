@@ -6,6 +6,7 @@
 //! ```
 
 mod canary;
+pub(crate) mod changes;
 mod content;
 mod deletion;
 mod editor;
@@ -17,6 +18,8 @@ mod listeners;
 mod merge;
 mod publish;
 mod rollout;
+pub(crate) mod rollouts;
+pub(crate) mod transfer;
 
 use std::borrow::Cow;
 

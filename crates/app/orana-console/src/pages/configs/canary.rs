@@ -9,11 +9,11 @@ use orana_api::configs::{
 };
 
 use super::OpenConfig;
+use super::changes::{self, Preview};
 use super::editor::Edit;
 use super::listeners::MAX_ROWS;
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
-use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level, address_of, connection_of};
 use crate::words::Sentence;

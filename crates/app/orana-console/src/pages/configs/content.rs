@@ -4,10 +4,9 @@ use askama::Template;
 use orana_api::configs::{Config, ConfigListener, DraftStatus, GetDraft, ListVersions, VersionSummary};
 use orana_api::{Message, Problem, ProblemCode, message};
 
-use super::{OpenConfig, editor, history, type_name};
+use super::{OpenConfig, changes, editor, history, type_name};
 use crate::html::Html;
 use crate::page::PageResult;
-use crate::pages::changes;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level, address_of, connection_of};
 

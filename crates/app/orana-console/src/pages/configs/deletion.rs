@@ -4,9 +4,9 @@ use askama::Template;
 use orana_api::configs::{DeleteConfig, DeleteConfigs};
 
 use super::OpenConfig;
+use super::changes::Preview;
 use crate::html::Html;
 use crate::page::{PageResult, Review};
-use crate::pages::changes::Preview;
 use crate::request::PageRequest;
 use crate::ui;
 

@@ -3,11 +3,10 @@
 use askama::Template;
 use orana_api::configs::ListenerCounts;
 
-use super::OpenConfig;
+use super::{OpenConfig, changes};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::Page;
-use crate::pages::changes;
 use crate::request::PageRequest;
 use crate::ui;
 use crate::words::Sentence;

@@ -4,10 +4,10 @@ use askama::Template;
 use orana_api::configs::{DiffVersions, ListVersions, RestoreVersion, VersionList, VersionReversal, VersionSummary};
 
 use super::OpenConfig;
+use super::changes::{self, Preview};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
-use crate::pages::changes::{self, Preview};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui;
 

@@ -3,11 +3,10 @@
 use askama::Template;
 use orana_api::configs::{ConfigActivity, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts};
 
-use super::{Choice, type_name};
+use super::{Choice, changes, type_name};
 use crate::html::Html;
 use crate::link::Link;
 use crate::page::{Page, PageResult};
-use crate::pages::changes;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;

@@ -5,13 +5,13 @@ use orana_api::configs::{PromoteCanaryRelease, PutConfig};
 use orana_api::rollouts::{RolloutPolicy, StartRollout, StartedRollout};
 use orana_api::{MessageCode, Problem, ProblemCode, TextList, message};
 
+use super::changes::{self, Preview};
 use super::content::is_checked;
 use super::editor::{ATTRIBUTE_FIELDS, Edit};
+use super::rollouts::{namespace_policy, policy_fields, posted_policy};
 use super::{OpenConfig, merge, type_name};
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
-use crate::pages::changes::{self, Preview};
-use crate::pages::rollouts::{namespace_policy, policy_fields, posted_policy};
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;

@@ -8,9 +8,9 @@ use orana_api::{MessageCode, parse_term};
 use orana_core::Timestamp;
 
 use super::OpenConfig;
+use super::rollouts::level_of;
 use crate::html::Html;
 use crate::page::{PageResponse, PageResult, Review, ReviewWidth};
-use crate::pages::rollouts::level_of;
 use crate::request::{ApiResult, PageRequest};
 use crate::ui::{self, Level};
 use crate::words::Sentence;

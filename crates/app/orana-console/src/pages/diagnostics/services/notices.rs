@@ -1,0 +1,234 @@
+//! Says why consumers get fewer providers than an operator may expect, and offers the action that fixes it.
+
+use askama::Template;
+use orana_api::Message;
+use orana_api::service_id::ServiceIdParts;
+use orana_api::services::{BlockingRule, Service, ServiceDetails, ServiceKind, ServiceState};
+
+use super::links::instance_link;
+use super::{failing_instances, has_failing_calls};
+use crate::html::Html;
+use crate::link::Link;
+use crate::pages::diagnostics::events;
+use crate::pages::traffic::rules;
+use crate::request::PageRequest;
+use crate::ui::{self, Level};
+use crate::words::Sentence;
+
+const MAX_LISTED: usize = 5;
+/// The name of an ignored entry can be a long URL.
+const MAX_ENTRY_CHARS: usize = 120;
+
+#[derive(Template)]
+#[template(path = "diagnostics/services/notices.html")]
+struct NoticesTemplate {
+    notices: Vec<Notice>,
+}
+
+struct Notice {
+    level: Level,
+    title: Html,
+    paragraphs: Vec<Html>,
+    /// Markup that follows the paragraphs.
+    evidence: Html,
+    actions: Vec<NoticeAction>,
+}
+
+struct NoticeAction {
+    link: Link,
+    label: Html,
+    /// Whether it opens a review. The others lead to a page.
+    is_dialog: bool,
+    is_primary: bool,
+}
+
+impl Notice {
+    fn new(level: Level, title: Sentence) -> Notice {
+        Notice {
+            level,
+            title: title.html(),
+            paragraphs: Vec::new(),
+            evidence: Html::default(),
+            actions: Vec::new(),
+        }
+    }
+
+    fn saying(mut self, sentence: Sentence) -> Notice {
+        self.paragraphs.push(sentence.html());
+        self
+    }
+
+    fn linking(mut self, link: Link, label: Sentence) -> Notice {
+        self.actions.push(NoticeAction {
+            link,
+            label: label.html(),
+            is_dialog: false,
+            is_primary: false,
+        });
+        self
+    }
+
+    /// Adds the review that fixes the problem, if the user may make changes.
+    fn offering(mut self, request: &PageRequest, review: Link, label: Sentence) -> Notice {
+        if request.may_operate() {
+            self.actions.push(NoticeAction {
+                link: review,
+                label: label.html(),
+                is_dialog: true,
+                is_primary: self.level == Level::Down,
+            });
+        }
+        self
+    }
+
+    fn icon(&self) -> Html {
+        ui::icon(match self.level {
+            Level::Down => "block",
+            Level::Warn => "alert",
+            _ => "ring",
+        })
+    }
+}
+
+fn blocked(request: &PageRequest, service: &Service, rule: &BlockingRule) -> Notice {
+    let title = match rule.at {
+        _ if rule.count == 0 => request.say("services-blocked-all"),
+        Some(at) => request.say("services-blocked-since").markup("time", ui::time(at)),
+        None => request.say("services-blocked"),
+    };
+    let mut notice = Notice::new(Level::Down, title.count(rule.count).number("all", service.consumers));
+    let mut cause = vec![rules::blocking_cause(request, rule)];
+    if let Some(values) = rule.other_values.as_ref().filter(|values| !values.is_empty()) {
+        let values = rules::code_list(request, values);
+        cause.push(request.say("services-other-values").markup("values", values).html());
+    }
+    notice.paragraphs.push(Html::join(cause, " "));
+    let edit = rule
+        .clause
+        .as_ref()
+        .and_then(|clause| rules::edit_link(request, clause));
+    if let Some(link) = edit.filter(|_| request.may_operate()) {
+        notice.actions.push(NoticeAction {
+            is_dialog: link.to_string().starts_with("/change?"),
+            link,
+            label: request.say("services-edit-rule").html(),
+            is_primary: false,
+        });
+    }
+    let Some(change) = &rule.change else {
+        return notice;
+    };
+    let undo = request.link("/changes").segment(change).segment("undo");
+    let undo = undo.with("next", Link::service(&service.id));
+    notice.offering(request, undo, request.say("services-undo-rule"))
+}
+
+fn without_provider(request: &PageRequest, details: &ServiceDetails) -> Notice {
+    let service = &details.service;
+    let title = match service.consumers {
+        0 => request.say("services-nothing-serves"),
+        count => request.say("services-consumers-wait").count(count),
+    };
+    let mut notice = Notice::new(Level::Down, title);
+    if service.providers > 0 {
+        let cause = request.say("services-all-out").number("withdrawn", service.withdrawn);
+        notice = notice.saying(cause.number("failing", failing_instances(service)));
+    } else if let Some(departure) = &details.last_departure {
+        notice = notice.saying(request.say("services-last-left").markup("time", ui::time(departure.at)));
+        notice.evidence = events::timeline(request, std::slice::from_ref(departure));
+    } else {
+        notice = notice.saying(request.say("services-never-provided"));
+    }
+    let mut others = Vec::new();
+    for other in details.provided_elsewhere.iter().take(MAX_LISTED) {
+        let name = ServiceIdParts::of(&other.id).name;
+        let link = ui::link(Link::service(&other.id), name.trim_end_matches(':'));
+        others.push(Html::join([link, request.namespace_badge(&other.namespace)], " "));
+    }
+    if service.providers == 0 && !others.is_empty() {
+        let others = Html::join(others, ", ");
+        notice = notice.saying(request.say("services-provided-elsewhere").markup("services", others));
+    }
+    let events = Link::service(&service.id).segment("events");
+    notice = notice.linking(events, request.say("services-open-events"));
+    if service.providers == 0 && service.kind == ServiceKind::Plain {
+        let form = instance_link(service, "new");
+        notice = notice.offering(request, form, request.say("services-add-instance"));
+    }
+    notice
+}
+
+fn protect_threshold_reached(request: &PageRequest, details: &ServiceDetails) -> Notice {
+    let title = request.say("services-protect-threshold");
+    let events = Link::service(&details.service.id).segment("events");
+    Notice::new(Level::Down, title.count(details.listed_as_healthy))
+        .saying(request.say("services-protect-threshold-text"))
+        .linking(events, request.say("services-open-events"))
+}
+
+/// The one thing to know about the state; `None` if all is well.
+fn of_state(request: &PageRequest, details: &ServiceDetails) -> Option<Notice> {
+    let service = &details.service;
+    let page = Link::service(&service.id);
+    let notice = match service.state {
+        ServiceState::Blocked => blocked(request, service, service.blocked_by.as_ref()?),
+        _ if details.listed_as_healthy > 0 => protect_threshold_reached(request, details),
+        ServiceState::NoProvider => without_provider(request, details),
+        _ if has_failing_calls(service) => {
+            let share = ui::percent(service.calls.error_share.unwrap_or_default());
+            let notice = Notice::new(Level::Down, request.say("services-cause-errors").with("share", share));
+            notice.linking(page.segment("calls"), request.say("services-show-calls"))
+        }
+        ServiceState::Degraded if failing_instances(service) > 0 => {
+            let title = request
+                .say("services-cause-unhealthy")
+                .count(failing_instances(service));
+            let notice = Notice::new(Level::Warn, title);
+            let notice = notice.saying(request.say("services-others-serve").count(service.serving));
+            notice.linking(page.segment("events"), request.say("services-open-events"))
+        }
+        ServiceState::Unused => {
+            let notice = Notice::new(Level::Idle, request.say("services-unused"));
+            notice.offering(request, page.segment("remove"), request.say("services-remove"))
+        }
+        _ if details.mapped_providers > 0 => {
+            let title = request.say("services-mapped").count(details.mapped_providers);
+            Notice::new(Level::Idle, title).saying(request.say("services-mapped-text"))
+        }
+        _ => return None,
+    };
+    Some(notice)
+}
+
+fn of_remote_instances(request: &PageRequest, service: &Service) -> Option<Notice> {
+    if service.remote == 0 {
+        return None;
+    }
+    let title = request.say("sites-remote-instances").count(service.remote);
+    Some(Notice::new(Level::Info, title).saying(request.say("sites-remote-instances-text")))
+}
+
+fn of_ignored_entries(request: &PageRequest, service: &Service) -> Option<Notice> {
+    if service.ignored.is_empty() {
+        return None;
+    }
+    let title = request.say("services-ignored").count(service.ignored.len());
+    let mut notice = Notice::new(Level::Warn, title);
+    for entry in service.ignored.iter().take(MAX_LISTED) {
+        let name: String = entry.name.chars().take(MAX_ENTRY_CHARS).collect();
+        let reason = request.message(&Message::from(entry.reason.as_str()));
+        notice.paragraphs.push(Html::join([ui::code(name), reason], " "));
+    }
+    Some(notice)
+}
+
+pub(super) fn show(request: &PageRequest, details: &ServiceDetails) -> Html {
+    let notices = [
+        of_state(request, details),
+        of_remote_instances(request, &details.service),
+        of_ignored_entries(request, &details.service),
+    ];
+    Html::of(&NoticesTemplate {
+        notices: notices.into_iter().flatten().collect(),
+    })
+}
