@@ -1,6 +1,7 @@
 //! Command-line arguments that several commands share, and the parsers of their values.
 
 pub(crate) mod grammar;
+pub(crate) mod list_args;
 pub(crate) mod namespace_args;
 pub(crate) mod operator_args;
 pub(crate) mod output_args;

@@ -1,50 +1,46 @@
-//! The commands. Each has its own file, and one line in the list below.
+//! The commands. Each noun has its own file, and one line in the list below.
 
-mod accounts;
 mod api;
-mod applications;
+mod application;
+mod audit;
 mod auth;
 mod backup;
 mod call;
 mod capacity;
-mod certificates;
-mod change;
-mod clean;
-mod clients;
+mod certificate;
+mod client;
 mod cluster;
 mod config;
-mod consumers;
 mod context;
 mod demo;
 mod drain;
+mod event;
 mod explain;
 mod export;
 mod gate;
 mod group;
-mod identity;
 mod import;
 mod init;
 mod instance;
 mod login;
 mod namespace;
-mod operations;
-mod problems;
-mod registries;
-mod restore;
+mod problem;
+mod registry;
+mod resource;
 mod rollout;
 mod rule;
 pub(crate) mod server;
+mod service;
 mod service_account;
-mod services;
 mod shell;
-mod site_policy;
-mod sites;
+mod site;
 mod status;
-mod test_login;
-mod tree;
+mod undo;
+mod user;
 mod version;
-mod watch;
-mod webhooks;
+mod webhook;
+mod whoami;
+mod znode;
 
 use clap::Subcommand;
 use rustix::fs::Mode;
@@ -91,9 +87,9 @@ commands! {
         /// Log in to a server and save it as the current context
         Login(login::LoginCommand),
         /// Revoke the session that `orana login` created and remove the saved token
-        Logout(ServerArgs) => identity::logout,
+        Logout(ServerArgs) => login::logout,
         /// Show the server, account and namespace that commands use
-        Whoami(OperatorArgs) => identity::whoami,
+        Whoami(OperatorArgs) => whoami::whoami,
         /// Manage saved servers and their default namespaces
         #[command(visible_alias = "contexts")]
         Context(context::ContextCommand),
@@ -101,13 +97,13 @@ commands! {
     "Services" {
         /// Inspect services, their consumers and their call statistics
         #[command(subcommand, visible_alias = "services")]
-        Service(services::ServiceCommand),
+        Service(service::ServiceCommand),
         /// List, watch, register and update service instances
         #[command(subcommand, visible_alias = "instances")]
         Instance(instance::InstanceCommand),
         /// List applications
         #[command(subcommand, visible_alias = "applications")]
-        Application(applications::ApplicationCommand),
+        Application(application::ApplicationCommand),
         /// Call a method of a Dubbo service
         Call(call::CallCommand),
         /// Take a host or instance out of service before stopping it, or bring it back
@@ -130,29 +126,29 @@ commands! {
         #[command(visible_alias = "namespaces")]
         Namespace(namespace::NamespaceCommand),
         /// Undo a config or rule change
-        Undo(change::UndoCommand),
+        Undo(undo::UndoCommand),
     }
     "Troubleshooting" {
         /// List and mute the problems that need attention
         #[command(subcommand, visible_alias = "problems")]
-        Problem(problems::ProblemCommand),
+        Problem(problem::ProblemCommand),
         /// Show the timeline of instances, configs, rules, drains and members
         #[command(subcommand, visible_alias = "events")]
-        Event(operations::EventCommand),
+        Event(event::EventCommand),
         /// Show who changed what, and which requests were denied
         #[command(subcommand, visible_alias = "audits")]
-        Audit(operations::AuditCommand),
+        Audit(audit::AuditCommand),
         /// Explain what clients get for a service or config, or which providers a call can reach
         Explain(explain::ExplainCommand),
         /// Inspect connected clients and what they register and subscribe to
         #[command(visible_alias = "clients")]
-        Client(clients::ClientsCommand),
+        Client(client::ClientCommand),
         /// Search across services, applications, addresses, rules and configs
         #[command(subcommand, visible_alias = "resources")]
-        Resource(operations::ResourceCommand),
+        Resource(resource::ResourceCommand),
         /// Browse the ZooKeeper tree of this server or of another ZooKeeper
         #[command(visible_alias = "znodes")]
-        Znode(tree::TreeCommand),
+        Znode(znode::ZnodeCommand),
     }
     "Cluster management" {
         /// Generate certificates and settings for each host of a secure cluster
@@ -164,10 +160,10 @@ commands! {
         Cluster(cluster::ClusterCommand),
         /// Manage links to other sites
         #[command(visible_alias = "sites")]
-        Site(sites::SitesCommand),
+        Site(site::SiteCommand),
         /// Send problems and changes to a chat or a program
         #[command(visible_alias = "webhooks")]
-        Webhook(webhooks::WebhookCommand),
+        Webhook(webhook::WebhookCommand),
         /// Create and restore backups
         #[command(subcommand, visible_alias = "backups")]
         Backup(backup::BackupCommand),
@@ -177,7 +173,7 @@ commands! {
     "Security" {
         /// Manage users
         #[command(visible_alias = "users")]
-        User(accounts::UsersCommand),
+        User(user::UserCommand),
         /// Give roles to the groups of your OIDC provider or LDAP directory
         #[command(visible_alias = "groups")]
         Group(group::GroupCommand),
@@ -188,7 +184,7 @@ commands! {
         Auth(auth::AuthCommand),
         /// Create TLS certificates for members and clients
         #[command(subcommand, visible_alias = "certificates")]
-        Certificate(certificates::CertificateCommand),
+        Certificate(certificate::CertificateCommand),
     }
     "Other registries" {
         /// Migrate from ZooKeeper, Nacos or Eureka
@@ -197,7 +193,7 @@ commands! {
         Export(export::ExportCommand),
         /// Show the supported registries, or clean up a Redis registry
         #[command(subcommand, visible_alias = "registries")]
-        Registry(registries::RegistryCommand),
+        Registry(registry::RegistryCommand),
     }
     "Tools" {
         /// Send requests to the HTTP API

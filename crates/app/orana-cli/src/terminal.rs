@@ -1,5 +1,6 @@
 //! Terminal input and output: prompts, tables, progress bars and logs.
 
+pub(crate) mod change_report;
 pub(crate) mod confirmation;
 pub(crate) mod logging;
 pub(crate) mod password;

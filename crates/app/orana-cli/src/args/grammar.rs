@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use chrono::DateTime;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
 use orana_api::changes::CallTimeout;
-use orana_api::{InvalidTime, PointInTime, TimeSpan};
+use orana_api::{InvalidTime, PointInTime, TimeSpan, parse_term};
 use orana_core::{Address, Timestamp};
 
 /// In the year 2001.
@@ -47,6 +48,14 @@ pub(crate) fn read_address(text: &str) -> Result<Address<'static>, &'static str>
 /// Checks an address, and writes it as the server does.
 pub(crate) fn parse_address(text: &str) -> Result<String, &'static str> {
     read_address(text).map(|address| address.to_string())
+}
+
+/// Reads a term of the API. `--help` lists the `names`.
+pub(crate) fn one_of<T>(names: &'static [&'static str]) -> impl TypedValueParser<Value = T>
+where
+    T: serde::de::DeserializeOwned + Clone + Send + Sync + 'static,
+{
+    PossibleValuesParser::new(names).try_map(|name| parse_term(&name))
 }
 
 #[cfg(test)]

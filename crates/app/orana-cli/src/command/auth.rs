@@ -1,10 +1,12 @@
 //! `orana auth`. Its verb `can-i` explains a permission decision.
 
+mod test_login;
+
 use clap::{Args, Subcommand};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, Role};
 
-use super::operations::one_of;
-use super::test_login::TestLoginArgs;
+use self::test_login::TestLoginArgs;
+use crate::args::grammar::one_of;
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};

@@ -1,5 +1,7 @@
 //! `orana backup create`: saves the state of a running server in a file.
 
+pub(super) mod restore;
+
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -9,7 +11,7 @@ use clap::{Args, Subcommand};
 use orana_server::{BackupChecker, BackupHeader, parse_recipient};
 use tempfile::NamedTempFile;
 
-use super::restore::RestoreCommand;
+use self::restore::RestoreCommand;
 use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::{print, progress};

@@ -1,5 +1,6 @@
 //! `orana cluster`: lists the members of a cluster from the admin API of any of them, and changes them.
 
+mod check;
 mod recover;
 mod skip;
 
@@ -11,9 +12,9 @@ use orana_api::cluster::{
 };
 use orana_api::status::ProvisionalChanges;
 
+use self::check::self_check;
 use crate::args::grammar::{parse_address, read_address};
 use crate::args::operator_args::OperatorArgs;
-use crate::command::operations::self_check;
 use crate::command::status::format_size;
 use crate::discovery::instance::or_dash;
 use crate::failure::{CommandError, FailureKind};

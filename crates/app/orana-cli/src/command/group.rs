@@ -6,7 +6,7 @@ use orana_api::sso::{AddGroup, ChangeGroup, ListGroups, RemoveGroup, UserGroup, 
 use orana_api::{MAX_PAGE_SIZE, TextList};
 use orana_server::normalize_group;
 
-use super::accounts::BindingArgs;
+use super::user::BindingArgs;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
 use crate::terminal::table_cell::row;

@@ -5,11 +5,12 @@ mod registration;
 mod suspects;
 mod update;
 mod wait;
+mod watch;
 
 use clap::{Args, Subcommand};
 use orana_api::services::Service;
 
-use super::watch::WatchCommand;
+use self::watch::WatchCommand;
 use crate::args::grammar::parse_address;
 use crate::args::namespace_args::NamespaceArgs;
 use crate::args::operator_args::OperatorArgs;

@@ -10,7 +10,7 @@ use orana_api::accounts::{GetSession, LogIn};
 use orana_api::services::ListNamespaces;
 use orana_api::sso::PERSONAL_TOKEN_PATH;
 
-use super::context::discard_session;
+use super::context::{discard_session, end_session};
 use crate::args::namespace_args::find_namespace;
 use crate::args::server_args::{ServerArgs, check_privacy, connect, unless_silent};
 use crate::connection::contexts::{SavedContext, SavedContexts};
@@ -194,4 +194,24 @@ fn to_context(target: &ServerTarget, user: Option<String>) -> SavedContext {
         allow_plain: target.allows_plain,
         ..SavedContext::default()
     }
+}
+
+/// Keeps the rest of the context, so that later commands cannot silently go to a different server.
+pub(super) fn logout(server: ServerArgs) -> Result<(), CommandError> {
+    let Some(mut context) = server.saved_context()?.filter(|context| context.token.is_some()) else {
+        let message = "not logged in; `orana contexts` lists the saved logins";
+        return Err(CommandError::new(FailureKind::NotFound, message));
+    };
+    end_session(&context).inspect_err(|_| {
+        print::note("the session was not revoked; try again, or discard it with `orana context delete`");
+    })?;
+    if context.user.take().is_none() {
+        print::note("the API token itself stays valid; revoke it with `orana service-account delete`");
+    }
+    context.token = None;
+    let result = format!("logged out of {}", context.server);
+    let mut saved = SavedContexts::load()?;
+    saved.contexts.insert(context.name.clone(), context);
+    saved.save()?;
+    print::text(&result)
 }

@@ -1,10 +1,13 @@
 //! `orana rule`: lists the rules of Dubbo applications, and changes them.
 
+mod list;
+mod set;
+
 use clap::{Args, Subcommand};
 
-use super::change::RuleTemplateCommand;
+use self::list::rules;
+use self::set::RuleTemplateCommand;
 use super::config::{ConfigScope, ContentAction};
-use super::operations::rules;
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;

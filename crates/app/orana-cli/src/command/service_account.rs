@@ -7,7 +7,7 @@ use orana_api::accounts::{
 };
 use orana_api::{MAX_PAGE_SIZE, TextList, TimeSpan};
 
-use super::accounts::AccountArgs;
+use super::user::AccountArgs;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
 use crate::terminal::print;

@@ -9,8 +9,8 @@ use orana_core::Timestamp;
 use orana_server::{RecoveryError, SurvivingMember, SurvivorReport};
 use serde::Serialize;
 
-use super::super::restore::format_time;
 use crate::args::output_args::OutputArgs;
+use crate::command::backup::restore::{EXPIRY_WARNING, format_time};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 
@@ -86,8 +86,7 @@ impl RecoverCommand {
              1. Start it with the same settings as before.\n\
              2. Move the data directories of all other members away, and start these servers as before. They join \
              the new cluster.\n\n{}",
-            report.member,
-            crate::command::restore::EXPIRY_WARNING
+            report.member, EXPIRY_WARNING
         ))
     }
 

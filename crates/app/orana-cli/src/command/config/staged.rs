@@ -6,9 +6,9 @@ use orana_api::rollouts::{ListRolloutPolicies, RolloutPolicy, StartRollout};
 
 use super::name::{ConfigScope, is_rule_key};
 use super::write::ChangeArgs;
-use crate::command::change::report;
 use crate::command::rollout::{PolicyArgs, describe_plan, wait};
 use crate::failure::{CommandError, FailureKind};
+use crate::terminal::change_report::report;
 use crate::terminal::print;
 
 /// The options of `put` and `edit` that choose between a rollout and a direct publish.

@@ -11,8 +11,8 @@ use orana_api::{ContentBytes, TimeSpan};
 
 use super::name::{ConfigScope, NameArgs};
 use super::staged::StagingArgs;
-use crate::command::change::report;
 use crate::failure::{CommandError, FailureKind};
+use crate::terminal::change_report::report;
 use crate::terminal::confirmation::ConfirmationArgs;
 use crate::terminal::print;
 

@@ -4,9 +4,9 @@ use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects};
 
+use crate::args::list_args::ScopeArgs;
 use crate::args::namespace_args::describe_namespaces;
 use crate::args::operator_args::OperatorArgs;
-use crate::command::operations::ScopeArgs;
 use crate::failure::CommandError;
 use crate::terminal::table_cell::row;
 

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use orana_api::webhooks::{AddWebhook, ListWebhooks, RemoveWebhook, TestWebhook, WebhookFormat};
 use orana_core::Secret;
 
-use super::operations::one_of;
+use crate::args::grammar::one_of;
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};

@@ -42,7 +42,7 @@ impl RestoreCommand {
             BackupError::Store(_) => CommandError::new(FailureKind::Failed, error),
             error => CommandError::new(FailureKind::Failed, format_args!("cannot restore `{file}`: {error}")),
         };
-        super::keep_new_files_private();
+        crate::command::keep_new_files_private();
         let mut backup = BufReader::new(File::open(&self.file).map_err(|error| failure(error.into()))?);
         let start = backup.fill_buf().map_err(|error| failure(error.into()))?;
         let restored = match (start.starts_with(AGE_HEADER), &self.identity) {
@@ -83,7 +83,7 @@ fn decrypt(backup: BufReader<File>, identity: &Path) -> io::Result<StreamReader<
 }
 
 /// Formats a time in UTC, to the second.
-pub(super) fn format_time(at: Timestamp) -> String {
+pub(crate) fn format_time(at: Timestamp) -> String {
     let time = DateTime::from_timestamp_millis(at.as_millis());
     time.map_or_else(
         || at.to_string(),

@@ -1,15 +1,11 @@
-//! `orana whoami` and `orana logout`.
+//! `orana whoami`.
 
 use orana_api::accounts::{GetSession, Role, RoleBinding, join_bindings};
 use serde::Serialize;
 
-use super::context::end_session;
 use crate::args::operator_args::OperatorArgs;
-use crate::args::server_args::ServerArgs;
-use crate::connection::contexts::SavedContexts;
 use crate::connection::server_target::Credentials;
 use crate::failure::{CommandError, FailureKind};
-use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 /// The output of `whoami`. The server's response is not printed, because it contains the session token.
@@ -51,24 +47,4 @@ pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {
     ]);
     let headings = ["NAME", "BINDINGS", "SERVER", "CONTEXT", "NAMESPACE"];
     client.print_rows(&identity, headings, std::iter::once(cells), None)
-}
-
-/// Keeps the rest of the context, so that later commands cannot silently go to a different server.
-pub(super) fn logout(server: ServerArgs) -> Result<(), CommandError> {
-    let Some(mut context) = server.saved_context()?.filter(|context| context.token.is_some()) else {
-        let message = "not logged in; `orana contexts` lists the saved logins";
-        return Err(CommandError::new(FailureKind::NotFound, message));
-    };
-    end_session(&context).inspect_err(|_| {
-        print::note("the session was not revoked; try again, or discard it with `orana context delete`");
-    })?;
-    if context.user.take().is_none() {
-        print::note("the API token itself stays valid; revoke it with `orana service-account delete`");
-    }
-    context.token = None;
-    let result = format!("logged out of {}", context.server);
-    let mut saved = SavedContexts::load()?;
-    saved.contexts.insert(context.name.clone(), context);
-    saved.save()?;
-    print::text(&result)
 }

@@ -25,7 +25,7 @@ const USE_HEADINGS: [&str; 8] = [
 
 /// The arguments of `orana clients`.
 #[derive(Args)]
-pub(crate) struct ClientsCommand {
+pub(crate) struct ClientCommand {
     #[command(subcommand)]
     action: ClientAction,
     #[command(flatten)]
@@ -56,7 +56,7 @@ struct ListArgs {
     all: AllNamespacesArgs,
 }
 
-impl ClientsCommand {
+impl ClientCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         match &self.action {
             ClientAction::List(arguments) => self.list(arguments),

@@ -1,18 +1,17 @@
-//! `orana rule set` and `orana undo`.
+//! `orana rule set`: writes a rule from a template.
 
 use std::fmt::Display;
 
 use clap::Args;
-use orana_api::changes::{ApplyRuleTemplate, ChangeResult, RuleTemplateKind, UndoChange};
+use orana_api::changes::{ApplyRuleTemplate, RuleTemplateKind};
 use orana_api::{TextList, TimeSpan, parse_term};
 
-use super::operations::one_of;
-use crate::args::grammar::parse_address;
-use crate::args::namespace_args::{NamespaceArgs, describe_namespaces};
+use crate::args::grammar::{one_of, parse_address};
+use crate::args::namespace_args::NamespaceArgs;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
+use crate::terminal::change_report::report;
 use crate::terminal::confirmation::ConfirmationArgs;
-use crate::terminal::print;
 
 const RULE_TEMPLATES: &[&str] = &[
     "timeout", "retries", "balance", "weight", "share", "disable", "access", "tag", "route",
@@ -80,22 +79,6 @@ struct RuleTemplateFields {
     reason: Option<String>,
 }
 
-#[derive(Args)]
-pub(crate) struct UndoCommand {
-    /// Change ID, as printed by the original command or by `orana audit`
-    id: String,
-    /// Preview the effect on live instances without changing anything
-    #[arg(long)]
-    dry_run: bool,
-    /// Reason for the audit log
-    #[arg(long)]
-    reason: Option<String>,
-    #[command(flatten)]
-    confirmation: ConfirmationArgs,
-    #[command(flatten)]
-    client: OperatorArgs,
-}
-
 impl RuleTemplateCommand {
     pub(super) fn run(self, client: &OperatorArgs, namespace: &NamespaceArgs) -> Result<(), CommandError> {
         let namespace = namespace.of_subject(client, self.fields.service.first().map(String::as_str))?;
@@ -136,24 +119,6 @@ impl RuleTemplateFields {
     }
 }
 
-impl UndoCommand {
-    pub(crate) fn run(self) -> Result<(), CommandError> {
-        let request = UndoChange {
-            id: self.id,
-            dry_run: self.dry_run,
-            reason: self.reason,
-        };
-        if !request.dry_run {
-            let dry_run = UndoChange {
-                dry_run: true,
-                ..request.clone()
-            };
-            self.confirmation.ask_if_risky(|| self.client.send(&dry_run))?;
-        }
-        report(&self.client, &self.client.send(&request)?, "published")
-    }
-}
-
 /// Puts the value of the command line into the field that the rule template reads.
 fn set_value(request: &mut ApplyRuleTemplate, value: &str) -> Result<(), CommandError> {
     let template = request.template;
@@ -172,55 +137,6 @@ fn set_value(request: &mut ApplyRuleTemplate, value: &str) -> Result<(), Command
         RuleTemplateKind::Route => request.then = Some(value.to_owned()),
     }
     Ok(())
-}
-
-/// Prints the warnings and the differences of a change, its effect, and how to undo it. `outcome` says what was done.
-pub(super) fn report(client: &OperatorArgs, change: &ChangeResult, outcome: &str) -> Result<(), CommandError> {
-    for warning in &change.warnings {
-        print::note(format_args!("warning: {warning}"));
-    }
-    if client.is_structured() {
-        return client.print(change);
-    }
-    for write in &change.writes {
-        print::diff(&format!("--- {}\n{}", write.name.data_id, write.diff))?;
-    }
-    print::text(&describe(change, outcome))
-}
-
-/// The namespaces that a change wrote to, such as "namespace `dev`".
-pub(super) fn changed_namespaces(change: &ChangeResult) -> String {
-    describe_namespaces(change.writes.iter().map(|write| &write.name.namespace))
-}
-
-fn describe(change: &ChangeResult, outcome: &str) -> String {
-    let mut lines = Vec::new();
-    if let Some(effect) = &change.effect {
-        let consumers = &effect.consumers;
-        lines.push(format!(
-            "of {} instances {} remain; {} of {} consumers are affected",
-            effect.instances.of, effect.instances.remain, consumers.affected, consumers.evaluated
-        ));
-        if consumers.without_provider > 0 {
-            let names = consumers.names.join(",");
-            lines.push(format!(
-                "{} consumers would have none: {names}",
-                consumers.without_provider
-            ));
-        }
-        for part in &effect.not_evaluated {
-            lines.push(format!("not evaluated: {} ({})", part.count, part.why));
-        }
-    }
-    lines.push(match &change.id {
-        Some(_) if change.writes.is_empty() => format!("{outcome}; the content is unchanged"),
-        Some(id) => format!(
-            "{outcome} in {}; undo it with `orana undo {id}`",
-            changed_namespaces(change)
-        ),
-        None => "nothing was written".to_owned(),
-    });
-    lines.join("\n")
 }
 
 #[cfg(test)]

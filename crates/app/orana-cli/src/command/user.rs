@@ -12,7 +12,7 @@ use orana_api::{MAX_PAGE_SIZE, TextList};
 use orana_core::Secret;
 use orana_server::SetupSecret;
 
-use super::operations::one_of;
+use crate::args::grammar::one_of;
 use crate::args::operator_args::OperatorArgs;
 use crate::args::server_args::ServerArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -29,7 +29,7 @@ const START_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 #[derive(Args)]
 #[command(after_help = "New passwords are read from the terminal or from standard input.")]
-pub(crate) struct UsersCommand {
+pub(crate) struct UserCommand {
     #[command(subcommand)]
     action: UserAction,
     #[command(flatten)]
@@ -152,7 +152,7 @@ impl DataDirectory {
     }
 }
 
-impl UsersCommand {
+impl UserCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         match self.action {

@@ -6,7 +6,7 @@ use orana_api::site_policies::{
 };
 use orana_api::sites::LinkState;
 
-use super::operations::one_of;
+use crate::args::grammar::one_of;
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;

@@ -1,6 +1,9 @@
 //! `orana services`: lists the services of a server as its API counts them, or the Dubbo services of any
 //! registry.
 
+mod consumers;
+mod top;
+
 use std::collections::HashMap;
 
 use clap::{Args, Subcommand};
@@ -9,8 +12,8 @@ use orana_api::services::{GetService, ListServices, RemoveService, Service, Serv
 use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl};
 use serde::Serialize;
 
-use super::consumers::ConsumersCommand;
-use super::operations::{MonitorArgs, monitor};
+use self::consumers::ConsumersCommand;
+use self::top::{MonitorArgs, monitor};
 use crate::args::namespace_args::{NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::discovery::instance::or_dash;

@@ -1,5 +1,7 @@
 //! `orana sites`: the links to other sites.
 
+mod policy;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,7 +10,7 @@ use orana_api::TimeSpan;
 use orana_api::site_drains::{ForgetFollower, SiteFollower};
 use orana_api::sites::{AddSite, ListSites, RemoveSite, SiteLink};
 
-use super::site_policy::SitePolicyCommand;
+use self::policy::SitePolicyCommand;
 use crate::args::grammar::parse_duration;
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -16,15 +18,15 @@ use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 #[derive(Args)]
-pub(crate) struct SitesCommand {
+pub(crate) struct SiteCommand {
     #[command(subcommand)]
-    action: SitesAction,
+    action: SiteAction,
     #[command(flatten)]
     client: OperatorArgs,
 }
 
 #[derive(Subcommand)]
-enum SitesAction {
+enum SiteAction {
     /// List the links to other sites, and the sites that subscribe to this one (the default)
     List,
     /// Show the link to a site
@@ -99,25 +101,25 @@ struct LinkArgs {
     client: OperatorArgs,
 }
 
-impl SitesCommand {
+impl SiteCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         match self.action {
-            SitesAction::List => list(client, None),
-            SitesAction::Get { name } => list(client, Some(&name)),
-            SitesAction::Create(arguments) => save_link(*arguments, LinkChange::Create),
-            SitesAction::Update(arguments) => save_link(*arguments, LinkChange::Update),
-            SitesAction::Delete { name, reason } => {
+            SiteAction::List => list(client, None),
+            SiteAction::Get { name } => list(client, Some(&name)),
+            SiteAction::Create(arguments) => save_link(*arguments, LinkChange::Create),
+            SiteAction::Update(arguments) => save_link(*arguments, LinkChange::Update),
+            SiteAction::Delete { name, reason } => {
                 let link = client.send(&RemoveSite { name, reason })?;
                 let summary = format!("this site no longer follows `{}`; its copies are removed", link.name);
                 client.report(&link, &summary)
             }
-            SitesAction::Forget { name, reason } => {
+            SiteAction::Forget { name, reason } => {
                 let forgotten = client.send(&ForgetFollower { name, reason })?;
                 let summary = format!("drains no longer wait for `{}`, unless it asks again", forgotten.name);
                 client.report(&forgotten, &summary)
             }
-            SitesAction::Policy(policy) => policy.run(client),
+            SiteAction::Policy(policy) => policy.run(client),
         }
     }
 }

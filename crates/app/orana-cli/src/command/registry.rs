@@ -1,13 +1,15 @@
 //! `orana registry`: lists the supported registries and config centers with their
 //! default ports and URL parameters. The information comes from the SDK; no registry is accessed.
 
+mod clean;
+
 use clap::Subcommand;
 use orana_discovery::backend::{BACKENDS, BackendDescription, COMMON_PARAMETERS, UrlParameter};
 use orana_discovery::config_center::CONFIG_BACKENDS;
 use orana_discovery::multiple;
 use serde::Serialize;
 
-use super::clean::CleanCommand;
+use self::clean::CleanCommand;
 use crate::args::output_args::OutputArgs;
 use crate::discovery::instance::or_dash;
 use crate::failure::{CommandError, FailureKind};

@@ -24,7 +24,7 @@ use crate::terminal::table_cell::row;
 
 /// The arguments of `orana znode`.
 #[derive(Args)]
-pub(crate) struct TreeCommand {
+pub(crate) struct ZnodeCommand {
     #[command(subcommand)]
     action: TreeAction,
     /// Read another ZooKeeper instead of the server, such as zookeeper://10.0.0.1:2181 [default: ORANA_REGISTRY]
@@ -88,7 +88,7 @@ struct NodeUsers<'a> {
     parent_watchers: &'a NodeWatchers,
 }
 
-impl TreeCommand {
+impl ZnodeCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let action = self.action;
         let (TreeAction::List { path } | TreeAction::Get { path } | TreeAction::Stat { path }) = &action;
