@@ -1,7 +1,7 @@
 //! The input that the server provides along with each browser request.
 
 use orana_api::client::ApiClient;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 
 /// What the server tells the console about one request of a browser.
 pub struct ConsoleContext {
@@ -16,7 +16,7 @@ pub struct ConsoleContext {
     /// The name of this site.
     pub site: Option<String>,
     /// The number of the latest applied command. The browser loads the page again when a later one concerns it.
-    pub revision: i64,
+    pub revision: Revision,
     /// When the request was received.
     pub now: Timestamp,
 }

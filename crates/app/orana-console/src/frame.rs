@@ -2,6 +2,7 @@
 
 use askama::Template;
 use orana_api::Problem;
+use orana_core::Revision;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -23,7 +24,7 @@ struct FrameTemplate<'a> {
     /// Confirms the change that has led to this page.
     change_notice: Html,
     /// The revision of the data; `None` if the page cannot be loaded again.
-    revision: Option<i64>,
+    revision: Option<Revision>,
     /// The topic of `/v1/events` that reports changes of the data.
     topic: String,
     commands: Vec<String>,

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, ListAudit};
 use orana_configs::{AuditSearch, describe_change, describe_change_row};
+use orana_core::Revision;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
-use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
 
@@ -19,7 +19,7 @@ pub struct AuditStreamPage {
     /// The entries that the reader may see, the oldest one first.
     pub entries: Vec<api::AuditEntry>,
     /// The revision after which the next page starts.
-    pub through: i64,
+    pub through: Revision,
 }
 
 /// The number of entries that a reader of the stream gets at once.
@@ -27,15 +27,15 @@ const STREAM_PAGE_SIZE: usize = 1000;
 
 impl Accounts {
     /// The entries that follow the revision `after`.
-    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: i64) -> ApiResult<AuditStreamPage> {
+    pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: Revision) -> ApiResult<AuditStreamPage> {
         let permit = wait_for_turn(&self.audit_reads, caller).await?;
         let records = self.kernel.records(caller);
         self.blocking(move |_| {
             let _permit = permit;
-            let (entries, through) = records.audit_log_after(Zxid(after), STREAM_PAGE_SIZE);
+            let (entries, through) = records.audit_log_after(after, STREAM_PAGE_SIZE);
             Ok(AuditStreamPage {
                 entries: entries.iter().map(|entry| describe_change(&records, entry)).collect(),
-                through: through.0,
+                through,
             })
         })
         .await
@@ -67,8 +67,8 @@ impl Accounts {
             let is_wanted = |entry: &AuditEntry| request.configs != Some(true) || !entry.configs.is_empty();
             let entries = query.search(&records, |entry| is_wanted(entry) && search.matches(&records, entry));
             Ok(AuditLog {
-                revision: records.revision().0,
-                next: entries.get(size - 1).map(|last| last.zxid.0),
+                revision: records.revision(),
+                next: entries.get(size - 1).map(|last| last.zxid),
                 entries: entries.iter().map(|entry| describe(&records, entry)).collect(),
             })
         })

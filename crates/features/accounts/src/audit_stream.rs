@@ -12,6 +12,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use orana_access::{Caller, StreamPermit};
+use orana_core::Revision;
 use orana_transport::ApiError;
 use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, STREAM_CHECK_INTERVAL};
 use serde::Deserialize;
@@ -23,13 +24,13 @@ use crate::Accounts;
 #[into_params(parameter_in = Query)]
 pub(crate) struct AuditStreamQuery {
     /// The `revision` of the last entry that the client has; 0 for all entries. Without it, the stream has only new ones.
-    after: Option<i64>,
+    after: Option<Revision>,
 }
 
 struct AuditStream {
     accounts: Arc<Accounts>,
     caller: Caller,
-    after: i64,
+    after: Revision,
     _permit: StreamPermit,
 }
 

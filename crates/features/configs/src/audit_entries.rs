@@ -38,8 +38,8 @@ fn describe_up_to(records: &Records, entry: &AuditEntry, max_configs: usize) -> 
     let lines = ChangedLines::read(records, entry);
     let event = records.event_of(entry);
     api::AuditEntry {
-        id: entry.zxid.0.to_string(),
-        revision: entry.zxid.0,
+        id: entry.zxid.to_string(),
+        revision: entry.zxid,
         at: entry.at,
         user: unless_empty(&entry.user),
         protocol: unless_empty(&entry.protocol),

@@ -384,7 +384,7 @@ impl Configs {
         let plan = plan_writes(view, &writes)?;
         if !request.dry_run {
             let note = AuditNote::new(AuditEvent::CanaryStarted(id.to_name()), request.reason.as_deref());
-            revision = self.kernel.commit_configs(caller, note, plan).await?.0;
+            revision = self.kernel.commit_configs(caller, note, plan).await?;
         }
         Ok(CanaryResult {
             revision,
@@ -408,7 +408,7 @@ impl Configs {
         receivers.retain(|listener| listener.canary);
         let note = AuditNote::new(AuditEvent::CanaryStopped(id.to_name()), request.reason.as_deref());
         Ok(CanaryResult {
-            revision: self.kernel.commit_configs(caller, note, plan).await?.0,
+            revision: self.kernel.commit_configs(caller, note, plan).await?,
             warnings: Vec::new(),
             validation_warnings: Vec::new(),
             receivers,

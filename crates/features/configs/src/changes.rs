@@ -8,11 +8,11 @@ use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Service, ServiceKind, View};
 use orana_core::audit::AuditEvent;
-use orana_core::{NamespaceId, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
 use orana_member::wall_time;
-use orana_state::{Record, Zxid};
+use orana_state::Record;
 use orana_traffic::{RuleIndex, plan_rule_template};
 use orana_transport::{ApiError, ApiResult};
 
@@ -34,9 +34,9 @@ struct RuleTemplateScope {
     services: Vec<Arc<Service>>,
 }
 
-fn parse_change_id(text: &str) -> ApiResult<Zxid> {
+fn parse_change_id(text: &str) -> ApiResult<Revision> {
     match text.parse() {
-        Ok(revision @ 0..) => Ok(Zxid(revision)),
+        Ok(revision @ 0..) => Ok(Revision(revision)),
         _ => Err(ApiError::invalid(
             "id",
             message!(InvalidChangeId, "expected a change ID"),
@@ -153,7 +153,7 @@ impl RuleTemplateScope {
     }
 }
 
-fn change_details(view: &View, caller: &Caller, id: Zxid) -> ApiResult<ChangeDetails> {
+fn change_details(view: &View, caller: &Caller, id: Revision) -> ApiResult<ChangeDetails> {
     let records = view.records();
     let entry = find_change(view, id)?;
     let writes = records
@@ -221,7 +221,9 @@ impl Configs {
                 .blocking(move |_| scope.plan(&book, &template, wall_time()))
                 .await?;
             if let Some(key) = &key {
-                change.records.push(IdempotencyKey {}.put(&[key]).expecting(Zxid(0)));
+                change
+                    .records
+                    .push(IdempotencyKey {}.put(&[key]).expecting(Revision(0)));
             }
             match self.publish(view, caller, change, &options).await {
                 Err(error) if error.code() == ProblemCode::PreconditionFailed => {}

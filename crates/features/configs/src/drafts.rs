@@ -12,7 +12,7 @@ use orana_core::Timestamp;
 use orana_kernel::wait_for_turn;
 use orana_member::wall_time;
 use orana_state::system::RecordRef;
-use orana_state::{Area, CommandAction, Record, RecordWrite, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
 
@@ -148,7 +148,7 @@ impl Configs {
         let _permit = wait_for_turn(&self.draft_saves, caller).await?;
         check_room(&self.kernel.records(caller), &name)?;
         let write = RecordWrite::new(Area::Drafts, &[&name], Some(data));
-        let Zxid(revision) = self
+        let revision = self
             .kernel
             .commit_unaudited(caller, CommandAction::WriteRecord(write))
             .await??;

@@ -174,7 +174,7 @@ impl Configs {
             content,
             syntax: validation::syntax_of(&id.display_data_id(), format).to_owned(),
             etag: etag(config.changed),
-            revision: config.changed.0,
+            revision: config.changed,
             warnings: validation_warnings.iter().map(Message::to_string).collect(),
             validation_warnings,
             listeners: self.describe_listeners(caller, &config).await,

@@ -6,13 +6,13 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::ProblemCode;
 use orana_catalog::{Author, CatalogError, ConfigPlan, FeatureRecord, Records};
-use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::intervals::{CLEANUP_INTERVAL, EXPIRY_INTERVAL};
 use orana_kernel::{SystemCaller, record_change};
 use orana_state::audit::AuditNote;
 use orana_state::system::RecordRef;
-use orana_state::{Area, CommandAction, Record, RecordWrite, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +31,7 @@ pub(crate) struct RevertTimer {
 /// A [`RevertTimer`] as it is stored.
 pub(crate) struct DueRevert {
     /// The change to revert.
-    pub(crate) created: Zxid,
+    pub(crate) created: Revision,
     pub(crate) due_at: Timestamp,
     pub(crate) removal: RecordWrite,
 }
@@ -159,8 +159,8 @@ async fn revert(system: &SystemCaller, timer: &DueRevert) -> ApiResult<()> {
 
 /// Removes the timer, with the reason in the audit log.
 async fn give_up_revert(system: &SystemCaller, timer: DueRevert, error: &ApiError) -> ApiResult<()> {
-    let id = timer.created.0;
-    tracing::warn!(change = id, reason = %error, "a temporary change was not reverted");
+    let id = timer.created;
+    tracing::warn!(change = %id, reason = %error, "a temporary change was not reverted");
     let mut change = record_change([timer.removal]);
     let event = AuditEvent::RevertFailed { revision: id };
     change.note = Some(AuditNote::new(event, Some(&error.to_string())));

@@ -11,13 +11,14 @@ use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
     Access, Audience, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version, View, text_of,
 };
+use orana_core::Revision;
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::services_in;
 use orana_kernel::masking::{check_masks, sees_config_secrets};
 use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{Record, RecordWrite, Zxid};
+use orana_state::{Record, RecordWrite};
 use orana_traffic::{
     DRY_RUN_TIME, RuleComparison, clauses, governs, hidden_application_caution, legacy_rules, warn_of_unknown_methods,
 };
@@ -35,7 +36,7 @@ pub(crate) struct PlannedWrite {
     pub(crate) before: Option<Version>,
     pub(crate) after: Option<Version>,
     /// The command that has written `before`.
-    pub(crate) changed: Zxid,
+    pub(crate) changed: Revision,
     /// Whether the config had content or a canary release.
     pub(crate) existed: bool,
 }
@@ -120,7 +121,7 @@ impl PlannedWrite {
     }
 
     /// `written` is the command that has applied it.
-    pub(crate) fn describe(&self, written: Option<Zxid>, caller: &Caller) -> DescribedWrite {
+    pub(crate) fn describe(&self, written: Option<Revision>, caller: &Caller) -> DescribedWrite {
         DescribedWrite {
             name: self.id.to_name(),
             etag: etag(written.unwrap_or(self.changed)),
@@ -209,7 +210,7 @@ impl PlannedChange {
 
 impl Configs {
     /// Checks that configs still have these revisions. A change without writes has no command that would check it.
-    async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Zxid)]) -> ApiResult<()> {
+    async fn confirm_unchanged(&self, caller: &Caller, bases: &[(ConfigId, Revision)]) -> ApiResult<()> {
         self.kernel.catch_up().await?;
         let view = self.kernel.view(caller).await?;
         for (id, changed) in bases {
@@ -270,7 +271,7 @@ impl Configs {
                 let name = random_text().map_err(ApiError::internal)?;
                 plan.change
                     .records
-                    .push(RevertTimer { due_at }.put(&[&name]).expecting(Zxid(0)));
+                    .push(RevertTimer { due_at }.put(&[&name]).expecting(Revision(0)));
             }
             let note = AuditNote::new(change.event, options.reason.as_deref());
             written = Some(self.kernel.commit_configs(caller, note, plan).await?);
@@ -278,8 +279,8 @@ impl Configs {
         change.warnings.sort_by(|one, other| one.text.cmp(&other.text));
         change.warnings.dedup();
         Ok(ChangeResult {
-            id: written.map(|zxid| zxid.0.to_string()),
-            revision: written.unwrap_or(revision).0,
+            id: written.map(|zxid| zxid.to_string()),
+            revision: written.unwrap_or(revision),
             dry_run: options.dry_run,
             revert_at,
             writes: change

@@ -28,7 +28,6 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{Access, Audience, ConfigId, View, text_of};
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
-use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 
 use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
@@ -80,11 +79,11 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> ApiResult
 /// The content before the rollout and its new content, if the history still has the latter.
 fn contents(view: &View, id: &ConfigId, record: &RolloutRecord) -> ApiResult<Option<[String; 2]>> {
     let mut changes = view.canary_history(id)?.into_iter();
-    let own = changes.find(|change| matches!(change.audience, Audience::Stage(_)) && change.zxid.0 > record.rollout.id);
+    let own = changes.find(|change| matches!(change.audience, Audience::Stage(_)) && change.zxid > record.rollout.id);
     let base = view
         .history(id)?
         .into_iter()
-        .find(|entry| entry.zxid.0 <= record.rollout.id);
+        .find(|entry| entry.zxid <= record.rollout.id);
     let before = text_of(base.as_ref().and_then(|entry| entry.version.as_ref())).into_owned();
     Ok(own.map(|change| [before, change.version.content.display().into_owned()]))
 }
@@ -169,7 +168,7 @@ impl Configs {
             listeners = self.stageable_listeners(&view, &open).await;
         }
         let planned = PlannedTransition::new(&view, open, transition, &listeners, request.reason.as_deref())?;
-        let Zxid(revision) = self.kernel.commit_configs(caller, planned.note, planned.plan).await?;
+        let revision = self.kernel.commit_configs(caller, planned.note, planned.plan).await?;
         Ok(Rollout {
             revision,
             ..planned.rollout

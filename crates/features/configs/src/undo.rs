@@ -2,8 +2,8 @@
 
 use orana_api::message;
 use orana_catalog::{RecordedWrite, Version, View};
+use orana_core::Revision;
 use orana_core::audit::{AuditEvent, UndoAction, UndoneChange};
-use orana_state::Zxid;
 use orana_state::audit::AuditEntry;
 use orana_traffic::revert_items;
 use orana_transport::{ApiError, ApiResult};
@@ -21,7 +21,7 @@ pub(crate) fn unknown_change(id: impl std::fmt::Display) -> ApiError {
     ApiError::not_found(message!(UnknownChange, "there is no change {id}", id = id))
 }
 
-pub(crate) fn find_change(view: &View, id: Zxid) -> ApiResult<AuditEntry> {
+pub(crate) fn find_change(view: &View, id: Revision) -> ApiResult<AuditEntry> {
     view.change(id)?.ok_or_else(|| unknown_change(id.0))
 }
 
@@ -61,7 +61,7 @@ fn reverse(made: &RecordedWrite, present: Option<&Version>) -> Result<Option<Ver
 }
 
 /// The writes that undo a change, and that end its timer. `event` tells a manual undo from an automatic one.
-pub(crate) fn plan_undo(view: &View, id: Zxid, event: fn(UndoneChange) -> AuditEvent) -> ApiResult<PlannedChange> {
+pub(crate) fn plan_undo(view: &View, id: Revision, event: fn(UndoneChange) -> AuditEvent) -> ApiResult<PlannedChange> {
     let entry = find_change(view, id)?;
     let recorded = match entry.note.event.undo() {
         Some(UndoAction::RestoreVersions) => view.records().recorded_writes(&entry, entry.configs.len())?,
@@ -75,7 +75,7 @@ pub(crate) fn plan_undo(view: &View, id: Zxid, event: fn(UndoneChange) -> AuditE
         )));
     }
     let undone = UndoneChange {
-        revision: id.0,
+        revision: id,
         configs: recorded.iter().map(|made| made.id.to_name()).collect(),
     };
     let mut change = PlannedChange::new(event(undone), Vec::new());

@@ -13,10 +13,10 @@ use orana_api::{ContentBytes, TextList, message};
 use orana_catalog::{
     Access, Audience, CanaryChange, CatalogError, Config, ConfigId, HistoryEntry, Version, View, text_of,
 };
+use orana_core::Revision;
 use orana_core::audit::AuditEvent;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{mask_content, mask_text, sees_config_secrets};
-use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 
 use crate::changed_lines::ChangedLines;
@@ -30,8 +30,8 @@ const DEFAULT_FORMAT: &str = "text";
 /// again, so hundreds of small canaries of one large config would otherwise occupy a thread for minutes.
 const MAX_CANARY_COMPARISON_BYTES: usize = 16 << 20;
 
-pub(crate) fn etag(changed: Zxid) -> String {
-    format!("\"{}\"", changed.0)
+pub(crate) fn etag(changed: Revision) -> String {
+    format!("\"{changed}\"")
 }
 
 /// The content for a response. Empty for a config that does not exist.
@@ -94,7 +94,7 @@ fn describe_entry(entry: &HistoryEntry) -> VersionSummary {
             .as_ref()
             .map(|version| describe_attributes(&version.attributes))
             .unwrap_or_default(),
-        id: audit.map(|audit| audit.zxid.0.to_string()),
+        id: audit.map(|audit| audit.zxid.to_string()),
         action: audit.map(|audit| audit.note.event.action().to_owned()),
         reversal: audit.and_then(|audit| reversal_of(&audit.note.event)),
         user: audit.and_then(|audit| unless_empty(&audit.user)),
@@ -183,7 +183,7 @@ fn describe_canary_change(history: &[HistoryEntry], id: &ConfigId, change: Canar
     let audit = change.audit.as_ref();
     CanaryEvent {
         kind: change.kind,
-        revision: change.zxid.0,
+        revision: change.zxid,
         at: change.at,
         addresses,
         label,
@@ -309,7 +309,7 @@ mod tests {
         };
         let entry = |zxid: i64, content: &str| HistoryEntry {
             number: zxid.unsigned_abs(),
-            zxid: Zxid(zxid),
+            zxid: Revision(zxid),
             at: Timestamp::UNIX_EPOCH,
             version: Some(version(content)),
             audit: None,
@@ -317,7 +317,7 @@ mod tests {
         let history = [entry(2, "a: 1"), entry(1, &"x".repeat(MAX_CANARY_COMPARISON_BYTES / 2))];
         let changes = [5, 4, 3].map(|zxid| CanaryChange {
             kind: CanaryEventKind::Updated,
-            zxid: Zxid(zxid),
+            zxid: Revision(zxid),
             at: Timestamp::UNIX_EPOCH,
             audience: Audience::Label("zone=a".into()),
             version: version("a: 2"),

@@ -31,13 +31,14 @@ use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, 
 use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan, message};
 use orana_catalog::{Exception, FeatureRecord, Records, UnrestrictedView, View};
+use orana_core::Revision;
 use orana_core::audit::{AuditEvent, DrainId};
 use orana_kernel::search_words::SearchWords;
 use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::drain::DrainName;
-use orana_state::{Address, Area, Record, RecordWrite, RejectionReason, ServiceDirectory, Zxid};
+use orana_state::{Address, Area, Record, RecordWrite, RejectionReason, ServiceDirectory};
 use orana_traffic::{DRY_RUN_TIME, dry_run};
 use orana_transport::http::timeouts::MAX_POLL_WAIT;
 use orana_transport::{ApiError, ApiResult};
@@ -73,10 +74,10 @@ impl FeatureRecord for DrainSequence {
 }
 
 /// The revision of the latest drain.
-fn drain_sequence(records: &Records) -> Zxid {
+fn drain_sequence(records: &Records) -> Revision {
     records
         .entry::<DrainSequence>(&[])
-        .map_or(Zxid(0), |record| record.changed)
+        .map_or(Revision(0), |record| record.changed)
 }
 
 /// The change that ends the drain with this id.
@@ -267,7 +268,7 @@ impl Deployments {
         let change = end_of_drain(&view, &address, DrainRecord::removal(&address));
         drop(view);
         let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
-        let Zxid(revision) = self.kernel.commit(caller, note, change).await??;
+        let revision = self.kernel.commit(caller, note, change).await??;
         Ok(EndedDrain {
             namespace: DrainName::parse(&address).namespace.map(str::to_owned),
             address: target.address.to_string(),

@@ -15,7 +15,7 @@ use orana_catalog::{
 use orana_core::audit::AuditEvent;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, owner_of, parse_address, provider_at};
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner, Zxid};
+use orana_state::{Address, ClientProtocol, InstanceKind, InstanceRecord, RegistrationKey, RegistrationOwner};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use crate::Deployments;
@@ -161,7 +161,7 @@ impl Deployments {
         }
         let event = AuditEvent::InstanceRemoved(owner.audited_instance(&address));
         let note = AuditNote::new(event, request.reason.as_deref());
-        let Zxid(revision) = self.kernel.commit(caller, note, AuditedChange::default()).await??;
+        let revision = self.kernel.commit(caller, note, AuditedChange::default()).await??;
         Ok(Written { revision })
     }
 }

@@ -11,11 +11,11 @@ use orana_access::Caller;
 use orana_api::change_subject::{ChangeSubject, NamespacePart};
 use orana_catalog::{ConfigId, Service, View, application_directory};
 use orana_core::registry::tree;
-use orana_core::{Category, NamespaceId};
+use orana_core::{Category, NamespaceId, Revision};
 use orana_kernel::lookup::{ServiceRef, may_read_details};
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
 use orana_state::{
-    AccountId, Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, Zxid, is_service_directory, path,
+    AccountId, Address, Area, ChangeOrigin, InstanceChange, InstanceObserver, is_service_directory, path,
 };
 use orana_transport::ApiResult;
 
@@ -76,16 +76,16 @@ impl Default for LastChanges {
 }
 
 impl LastChanges {
-    fn mark(&self, key: ChangeKey<'_>, revision: Zxid) {
+    fn mark(&self, key: ChangeKey<'_>, revision: Revision) {
         self.0[key.slot()].fetch_max(revision.0, Ordering::Relaxed);
     }
 
-    fn mark_directory(&self, namespace: &str, path: &str, revision: Zxid) {
+    fn mark_directory(&self, namespace: &str, path: &str, revision: Revision) {
         self.mark(ChangeKey::Path { namespace, path }, revision);
         self.mark(ChangeKey::Services(NamespaceId::owner_of(namespace)), revision);
     }
 
-    fn mark_config(&self, config: &ConfigId, revision: Zxid) {
+    fn mark_config(&self, config: &ConfigId, revision: Revision) {
         self.mark(ChangeKey::Config(config), revision);
         if config.is_rule() {
             self.mark(ChangeKey::Rules(&config.namespace), revision);
@@ -94,14 +94,14 @@ impl LastChanges {
         }
     }
 
-    fn latest(&self, filter: &ChangeFilter) -> i64 {
+    fn latest(&self, filter: &ChangeFilter) -> Revision {
         let revisions = filter.slots.iter().map(|slot| self.0[*slot].load(Ordering::Relaxed));
-        revisions.max().unwrap_or(0)
+        Revision(revisions.max().unwrap_or(0))
     }
 }
 
 impl InstanceObserver for LastChanges {
-    fn state_replaced(&self, revision: Zxid) {
+    fn state_replaced(&self, revision: Revision) {
         // Every filter has this key.
         self.mark(ChangeKey::Settings, revision);
     }
@@ -119,7 +119,7 @@ impl InstanceObserver for LastChanges {
         self.mark(host, change.zxid);
     }
 
-    fn path_changed(&self, changed: &str, revision: Zxid, _: Option<AccountId>) {
+    fn path_changed(&self, changed: &str, revision: Revision, _: Option<AccountId>) {
         if let Some(config) = ConfigId::of_change(changed) {
             self.mark_config(&config, revision);
         }
@@ -233,12 +233,12 @@ impl Diagnostics {
     }
 
     /// The revision of the last write that passes the filter; 0 if this member has applied none since its start.
-    pub fn last_change(&self, caller: &Caller, filter: &ChangeFilter) -> i64 {
+    pub fn last_change(&self, caller: &Caller, filter: &ChangeFilter) -> Revision {
         let latest = self.last_changes.latest(filter);
         if !filter.has_audit_log {
             return latest;
         }
         let audited = self.kernel.records(caller).last_audited();
-        audited.map_or(latest, |zxid| zxid.0.max(latest))
+        audited.map_or(latest, |zxid| zxid.max(latest))
     }
 }

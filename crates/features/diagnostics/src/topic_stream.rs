@@ -13,6 +13,7 @@ use orana_api::change_subject::ChangeSubject;
 use orana_api::drains::{DrainStatus, GetDrain};
 use orana_api::overview::{GetOverview, Overview};
 use orana_api::services::{GetService, ListServices, ServiceDetails, ServiceList};
+use orana_core::Revision;
 use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, RECONNECT_DELAY, STREAM_CHECK_INTERVAL};
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
@@ -37,12 +38,18 @@ enum Topic {
 #[derive(Clone, PartialEq, Serialize)]
 #[serde(untagged)]
 enum TopicResponse {
-    Revision { revision: i64 },
+    Revision {
+        revision: Revision,
+    },
     Overview(Overview),
     Services(ServiceList),
     Service(Box<ServiceDetails>),
     Drain(Box<DrainStatus>),
-    Failure { status: u16, detail: String, revision: i64 },
+    Failure {
+        status: u16,
+        detail: String,
+        revision: Revision,
+    },
 }
 
 #[derive(Serialize)]
@@ -69,7 +76,7 @@ struct TopicStream {
     caller: Caller,
     topics: Vec<WatchedTopic>,
     /// The revision at which the topics were last read.
-    revision: Option<i64>,
+    revision: Option<Revision>,
     /// The generation of the services at that time, if this member had provisional changes.
     generation: Option<u64>,
     refreshed_at: Instant,
@@ -95,7 +102,7 @@ impl Topic {
 }
 
 impl TopicResponse {
-    fn set_revision(&mut self, new: i64) {
+    fn set_revision(&mut self, new: Revision) {
         match self {
             TopicResponse::Revision { revision } | TopicResponse::Failure { revision, .. } => *revision = new,
             TopicResponse::Overview(overview) => overview.revision = new,
@@ -112,7 +119,7 @@ impl WatchedTopic {
         &mut self,
         diagnostics: &Arc<Diagnostics>,
         caller: &Caller,
-        revision: i64,
+        revision: Revision,
     ) -> ApiResult<TopicResponse> {
         diagnostics.kernel.prepare_request(false).await?;
         Ok(match self.topic.clone() {
@@ -155,7 +162,7 @@ impl WatchedTopic {
     }
 
     /// The event for an answer, unless it differs from the previous one in its revision only.
-    fn update(&mut self, mut response: TopicResponse, revision: i64) -> Option<Event> {
+    fn update(&mut self, mut response: TopicResponse, revision: Revision) -> Option<Event> {
         if !self.topic.is_signal() {
             response.set_revision(revision);
             if let Some(sent) = &mut self.sent {
@@ -240,7 +247,7 @@ impl Diagnostics {
         self: &Arc<Self>,
         caller: Caller,
         topics: &str,
-        last_id: Option<i64>,
+        last_id: Option<Revision>,
     ) -> Result<Response, ApiError> {
         let parse = |name: &str| {
             Some(WatchedTopic {

@@ -146,9 +146,9 @@ impl<'s> OpenNode<'s> {
     fn stat(&self, data_length: usize, caller: &Caller) -> NodeStat {
         let stat = self.node.stat();
         NodeStat {
-            czxid: stat.czxid.to_string(),
-            mzxid: stat.mzxid.to_string(),
-            pzxid: stat.pzxid.to_string(),
+            czxid: format!("{:#x}", stat.czxid),
+            mzxid: format!("{:#x}", stat.mzxid),
+            pzxid: format!("{:#x}", stat.pzxid),
             ctime: stat.ctime,
             mtime: stat.mtime,
             version: stat.version,

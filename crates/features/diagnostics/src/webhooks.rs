@@ -20,9 +20,9 @@ use orana_api::webhooks::{
 use orana_api::{ProblemCode, Written, message};
 use orana_catalog::{FeatureRecord, Records};
 use orana_core::audit::AuditEvent;
-use orana_core::{NamespaceId, Secret};
+use orana_core::{NamespaceId, Revision, Secret};
 use orana_state::audit::AuditNote;
-use orana_state::{Area, CommandAction, Record, StoredRecord, Zxid};
+use orana_state::{Area, CommandAction, Record, StoredRecord};
 use orana_transport::{ApiError, ApiResult, shorten};
 use serde::{Deserialize, Serialize};
 
@@ -171,7 +171,7 @@ impl Diagnostics {
             });
         }
         Ok(WebhookList {
-            revision: records.revision().0,
+            revision: records.revision(),
             webhooks,
         })
     }
@@ -202,7 +202,7 @@ impl Diagnostics {
             changes: request.changes,
         };
         let writes = vec![
-            target.put(&[&name]).expecting(Zxid(0)),
+            target.put(&[&name]).expecting(Revision(0)),
             WebhookProgress::starting_after(self.kernel.revision()).put(&[&name]),
             DeliveryHistory::default().put(&[&name]),
         ];

@@ -6,10 +6,10 @@ use orana_api::client::ApiClient;
 use orana_api::site_offer::OfferPage;
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
-use orana_core::{Backoff, Timestamp};
+use orana_core::{Backoff, Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_member::wall_time;
-use orana_state::{State, Zxid};
+use orana_state::State;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
@@ -43,7 +43,7 @@ pub(crate) struct LinkStatus {
     pub(crate) lag_ms: Option<u64>,
     pub(crate) responded_at: Option<Timestamp>,
     pub(crate) copies_end_at: Option<Timestamp>,
-    pub(crate) revision: Option<i64>,
+    pub(crate) revision: Option<Revision>,
     pub(crate) skipped: usize,
     pub(crate) error: Option<String>,
 }
@@ -52,9 +52,9 @@ pub(crate) struct LinkStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AppliedRevision {
     /// The copies contain all commands of the other site up to this one.
-    pub remote: i64,
+    pub remote: Revision,
     /// The local zxid by which the copies had reached `remote`.
-    pub local: Zxid,
+    pub local: Revision,
 }
 
 /// What a follower publishes after each round.

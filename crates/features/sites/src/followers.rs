@@ -13,12 +13,12 @@ use orana_api::site_drains::{
 };
 use orana_api::sites::{SITE_NAME_RULE, is_site_name};
 use orana_api::{TimeSpan, message};
-use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::{SystemCaller, record_change};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
-use orana_state::{CommandAction, RecordWrite, ServiceDirectory, Zxid};
+use orana_state::{CommandAction, RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use crate::Sites;
@@ -37,7 +37,7 @@ const LEADER_GRACE: Duration = MAX_SILENCE;
 #[derive(Default)]
 pub struct AwaitedDrain {
     /// The revision that identifies the drain in the followers' reports.
-    pub revision: i64,
+    pub revision: Revision,
     /// When it began.
     pub at: Timestamp,
     /// How long consumers need to use a list that they have received.
@@ -66,8 +66,8 @@ impl Sites {
         &self,
         follower: &FollowerRecord,
         reports: Vec<DrainReport>,
-        running: &BTreeSet<i64>,
-    ) -> BTreeSet<i64> {
+        running: &BTreeSet<Revision>,
+    ) -> BTreeSet<Revision> {
         self.followers.note(follower, reports, running, wall_time())
     }
 
@@ -138,7 +138,7 @@ impl Sites {
             site: request.name.clone(),
         };
         let note = AuditNote::new(event, request.reason.as_deref());
-        let Zxid(revision) = self.kernel.commit(caller, note, record_change(removals)).await??;
+        let revision = self.kernel.commit(caller, note, record_change(removals)).await??;
         Ok(ForgottenFollower {
             name: request.name,
             revision,

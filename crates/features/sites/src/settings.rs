@@ -7,7 +7,7 @@ use http::Uri;
 use orana_access::{AccessScopes, site_key_of_token};
 use orana_api::sites::{AddSite, SITE_NAME_RULE, is_site_name};
 use orana_catalog::LinkRecord;
-use orana_state::Zxid;
+use orana_core::Revision;
 use orana_transport::{ApiError, ApiResult};
 
 const DEFAULT_KEEP: Duration = Duration::from_secs(600);
@@ -80,7 +80,7 @@ pub(crate) fn check_link(own_site: Option<&str>, request: &AddSite) -> ApiResult
         services: request.services.clone(),
         keep,
         max_instances: request.max_instances.unwrap_or(DEFAULT_MAX_INSTANCES),
-        changed: Zxid(0),
+        changed: Revision(0),
     })
 }
 

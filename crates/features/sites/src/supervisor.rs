@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use orana_api::sites::LinkState;
 use orana_catalog::LinkRecord;
+use orana_core::Revision;
 use orana_kernel::SystemCaller;
 use orana_member::supervisor::Subtasks;
 use orana_member::{MemberQuery, QueryEncoding};
-use orana_state::Zxid;
 use orana_transport::ApiResult;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -24,7 +24,7 @@ const INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct RunningLink {
     /// The version of its record.
-    version: Zxid,
+    version: Revision,
     progress: watch::Receiver<LinkProgress>,
     /// `None` if the link cannot start.
     task: Option<AbortHandle>,
@@ -93,7 +93,7 @@ impl Sites {
     }
 
     fn align_followers(&self, system: &SystemCaller, tasks: &mut Subtasks<()>) {
-        let wanted: BTreeMap<String, Zxid> = system.member().read(|state| {
+        let wanted: BTreeMap<String, Revision> = system.member().read(|state| {
             let names = LinkRecord::names(state).into_iter();
             names
                 .filter_map(|name| LinkRecord::version(state, &name).map(|version| (name, version)))
@@ -114,7 +114,7 @@ impl Sites {
         &self,
         system: &SystemCaller,
         name: &str,
-        version: Zxid,
+        version: Revision,
         tasks: &mut Subtasks<()>,
     ) -> RunningLink {
         let (sender, progress) = watch::channel(LinkProgress::default());

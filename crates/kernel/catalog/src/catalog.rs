@@ -4,10 +4,11 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_access::Caller;
+use orana_core::Revision;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberError, MemberHandle};
-use orana_state::{AccountId, Command, CommandAction, CommandEffect, RejectionReason, State, Zxid};
+use orana_state::{AccountId, Command, CommandAction, CommandEffect, RejectionReason, State};
 use tokio::sync::{Semaphore, watch};
 
 use crate::deregistration::WithdrawalHistory;
@@ -78,7 +79,7 @@ pub enum Author<'c> {
 
 /// A command that was applied.
 pub(crate) struct Applied {
-    pub(crate) zxid: Zxid,
+    pub(crate) zxid: Revision,
     pub(crate) effect: CommandEffect,
 }
 
@@ -114,8 +115,8 @@ impl Catalog {
     }
 
     /// The number of the latest command of the log that the lists of this member contain.
-    pub fn revision(&self) -> i64 {
-        self.member.read_instances(|state| state.replicated_zxid().0)
+    pub fn revision(&self) -> Revision {
+        self.member.read_instances(State::replicated_zxid)
     }
 
     /// Signals each provisional change, and their end. Watches of paths report only the changes of the log.

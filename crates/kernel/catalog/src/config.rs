@@ -28,7 +28,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_api::ContentBytes;
-use orana_state::Zxid;
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 pub use canary_history::{CanaryChange, canary_history};
@@ -79,7 +79,7 @@ pub enum Audience {
 pub struct StageAudience {
     /// [`Config::changed`] when the rollout started. The release applies only as long as that stays the same, so a write
     /// through any protocol ends it in the same command.
-    pub base: Zxid,
+    pub base: Revision,
     /// IP addresses, as in [`Audience::Addresses`]; `None` for all clients.
     pub addresses: Option<BTreeSet<String>>,
 }

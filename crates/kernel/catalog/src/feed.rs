@@ -1,12 +1,12 @@
 //! The change feed from the state to the catalog. The state calls it while locked, so it only records what has changed.
 //! Changes that arrive together are reported together.
 
-use orana_core::Category;
 use orana_core::registry::tree;
+use orana_core::{Category, Revision};
 use orana_member::panic_policy::Mutex;
 use orana_state::registration::{PUBLIC_NAMESPACE, directory_of_change};
 use orana_state::site::directory_of_policy_change;
-use orana_state::{AccountId, InstanceChange, InstanceObserver, Zxid, is_service_directory, path};
+use orana_state::{AccountId, InstanceChange, InstanceObserver, is_service_directory, path};
 use tokio::sync::Notify;
 
 use crate::config::{ConfigId, ConfigWatches};
@@ -120,7 +120,7 @@ impl InstanceObserver for ChangeFeed {
         self.mark(change.namespace, change.directory, true);
     }
 
-    fn path_changed(&self, changed: &str, _: Zxid, _: Option<AccountId>) {
+    fn path_changed(&self, changed: &str, _: Revision, _: Option<AccountId>) {
         if ConfigId::may_be_at(changed) {
             self.configs.mark(changed);
             if let Some(config) = ConfigId::of_path(changed) {
@@ -143,7 +143,7 @@ impl InstanceObserver for ChangeFeed {
         }
     }
 
-    fn state_replaced(&self, _: Zxid) {
+    fn state_replaced(&self, _: Revision) {
         self.fork_replaced();
         self.configs.mark_all();
     }
@@ -170,7 +170,7 @@ mod tests {
             ("/kafka/brokers/ids/1", ""),
         ] {
             let feed = ChangeFeed::default();
-            feed.path_changed(path, Zxid(1), None);
+            feed.path_changed(path, Revision(1), None);
             let marks = feed.take_marks();
             let services = marks.iter().filter(|mark| mark.is_service);
             let marked: String = services.map(|mark| [mark.namespace, mark.path].concat()).collect();
@@ -183,7 +183,7 @@ mod tests {
         let feed = ChangeFeed::default();
         let path = format!("/services/{}", "a".repeat(1000));
         for _ in 0..2 * MAX_QUEUED_BYTES / path.len() {
-            feed.path_changed(&path, Zxid(1), None);
+            feed.path_changed(&path, Revision(1), None);
         }
         let marks = feed.take_marks();
         assert!(marks.has_all && marks.names.len() <= MAX_QUEUED_BYTES + 2 * path.len());

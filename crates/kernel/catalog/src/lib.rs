@@ -65,7 +65,7 @@ pub use subscriber::clients::{
     SubscriptionEntry, SubscriptionTarget,
 };
 pub use subscriber::{
-    ClientLabel, ClientSubscriptions, ConfigListener, ListRead, ListReads, Subscriber, SubscriberIndex,
+    ClientLabel, ClientSubscriptions, ConfigListener, ListProgress, ListRead, ListReads, Subscriber, SubscriberIndex,
     SubscriberReport, SubscriberSource,
 };
 pub use view::{Exception, FeatureRecord, Records, UnrestrictedView, View, configs_of};

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use orana_access::{Caller, ProtocolKind, Role};
 use orana_core::audit::AuditEvent;
-use orana_core::{InvalidNamespaceId, NamespaceId};
+use orana_core::{InvalidNamespaceId, NamespaceId, Revision};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, State};
 use serde::{Deserialize, Serialize};
 
 use crate::{Author, Catalog, CatalogError, ConfigId, CorruptRecord, View};
@@ -43,7 +43,7 @@ impl NamespaceLabel {
 
     /// The write that creates the namespace `id` with this label. It is rejected if that was created before.
     pub fn to_creation(&self, id: &NamespaceId) -> RecordWrite {
-        self.put(&[id.as_str()]).expecting(Zxid(0))
+        self.put(&[id.as_str()]).expecting(Revision(0))
     }
 }
 

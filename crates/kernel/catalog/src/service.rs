@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, ServiceUrl, percent};
+use orana_core::{Category, Revision, ServiceKey, ServiceUrl, percent};
 use orana_state::{ServiceDirectory, path};
 
 use crate::{IgnoredEntry, Instance, Subscriber};
@@ -52,7 +52,7 @@ pub struct Service {
     /// Differs after each change of the service, on this member.
     pub serial: u64,
     /// The last change of its list of instances. The same on every member.
-    pub revision: i64,
+    pub revision: Revision,
     /// The instances in its own directory.
     pub instances: Arc<[Instance]>,
     /// Of an interface: the providers that have registered only their application.

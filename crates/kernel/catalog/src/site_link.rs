@@ -8,8 +8,8 @@
 
 use std::time::Duration;
 
-use orana_core::Timestamp;
-use orana_state::{Area, LeaseId, Record, RecordWrite, State, Zxid};
+use orana_core::{Revision, Timestamp};
+use orana_state::{Area, LeaseId, Record, RecordWrite, State};
 use serde::{Deserialize, Serialize};
 
 use crate::{Catalog, CorruptRecord};
@@ -35,7 +35,7 @@ pub struct LinkRecord {
     pub max_instances: usize,
     /// The command that has last changed the record; 0 for a new link.
     #[serde(skip)]
-    pub changed: Zxid,
+    pub changed: Revision,
 }
 
 /// The lease that owns the instances copied from a site.
@@ -73,7 +73,7 @@ impl LinkRecord {
     }
 
     /// The command that has last changed a link; `None` if there is no such link.
-    pub fn version(state: &State, name: &str) -> Option<Zxid> {
+    pub fn version(state: &State, name: &str) -> Option<Revision> {
         state.record(Area::SiteLinks, &[name]).map(|record| record.changed)
     }
 

@@ -11,8 +11,8 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_access::ProtocolKind;
-use orana_core::ServiceSelector;
 use orana_core::registry::tree;
+use orana_core::{Revision, ServiceSelector};
 use orana_member::peer::CallError;
 use orana_member::{MemberAnswer, MemberQuery};
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
@@ -40,6 +40,22 @@ pub struct ClientLabel {
     pub version: Option<String>,
 }
 
+/// How recent a subscriber's list is. A more recent one compares as greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ListProgress {
+    /// The list has every change up to this revision, and may lack later ones.
+    Through(Revision),
+    /// No change is waiting to reach the client.
+    Current,
+}
+
+impl ListProgress {
+    /// Whether the list reflects the change with this revision.
+    pub fn includes(self, revision: Revision) -> bool {
+        self >= ListProgress::Through(revision)
+    }
+}
+
 /// A client that subscribes to a list of instances.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
@@ -51,8 +67,8 @@ pub struct Subscriber {
     pub account: Option<Arc<str>>,
     /// The application and version that the client reports.
     pub label: ClientLabel,
-    /// The revision up to which the client's list is complete; `i64::MAX` if the list is current.
-    pub revision: i64,
+    /// How recent the client's list is.
+    pub progress: ListProgress,
     /// The lease that owns its registration as a consumer.
     pub lease: Option<LeaseId>,
     /// The subscribed [`ServiceId::name`]; `None` if the client reads all versions and groups in the directory.
@@ -145,7 +161,7 @@ pub trait SubscriberSource: Send + Sync {
 struct SubscribersQuery {
     directories: Vec<ServiceDirectory>,
     /// A member that has not applied this revision does not answer.
-    revision: i64,
+    revision: Revision,
 }
 
 /// Asks a member for the listeners of each of these configs.
@@ -259,7 +275,7 @@ impl Catalog {
 
     /// The clients of all members that subscribe to these directories. A member that has not applied `revision` counts
     /// as unresponsive.
-    pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: i64) -> SubscriberReport {
+    pub async fn subscribers(&self, directories: &[ServiceDirectory], revision: Revision) -> SubscriberReport {
         let query = SubscribersQuery {
             directories: directories.to_vec(),
             revision,
@@ -377,7 +393,7 @@ fn by_directory(
     }
     responses.sort_unstable_by(|one, other| {
         let (one, other) = (&one.subscriber, &other.subscriber);
-        let newest_first = other.revision.cmp(&one.revision);
+        let newest_first = other.progress.cmp(&one.progress);
         identity(one).cmp(&identity(other)).then(newest_first)
     });
     let mut lists: Vec<Vec<Arc<Subscriber>>> = vec![Vec::new(); directories];
@@ -419,7 +435,7 @@ impl Catalog {
         if self.revision() < query.revision {
             return Err(CallError::Behind);
         }
-        let awaits_change = query.revision > 0;
+        let awaits_change = query.revision > Revision::ZERO;
         Ok(MemberSubscribers {
             subscriptions: self.find_subscribers(&query.directories, awaits_change),
             // This comes second, so that a client that has just left the subscriptions is counted here.
@@ -441,7 +457,7 @@ mod tests {
                 address: ([10, 0, 0, 1], 1).into(),
                 account: None,
                 label: ClientLabel::default(),
-                revision,
+                progress: ListProgress::Through(Revision(revision)),
                 lease: None,
                 service: None,
                 selector: Some(ServiceSelector::new(orana_core::ServiceKey::parse(key))),
@@ -454,7 +470,10 @@ mod tests {
             1,
             Duration::ZERO,
         );
-        assert_eq!(lists[0].iter().map(|one| one.revision).min(), Some(0));
+        assert_eq!(
+            lists[0].iter().map(|one| one.progress).min(),
+            Some(ListProgress::Through(Revision::ZERO))
+        );
     }
 
     fn poll(revision: i64, age_ms: u64) -> ClientSubscriptions {
@@ -464,7 +483,7 @@ mod tests {
                 address: ([10, 0, 0, 1], 0).into(),
                 account: None,
                 label: ClientLabel::default(),
-                revision,
+                progress: ListProgress::Through(Revision(revision)),
                 lease: None,
                 service: None,
                 selector: None,
@@ -504,8 +523,8 @@ mod tests {
             let lists = by_directory(polls, 2, Duration::from_millis(10));
             assert!(lists[0].is_empty(), "{case}");
             assert_eq!(
-                Vec::from_iter(lists[1].iter().map(|one| one.revision)),
-                expected,
+                Vec::from_iter(lists[1].iter().map(|one| one.progress)),
+                Vec::from_iter(expected.into_iter().map(Revision).map(ListProgress::Through)),
                 "{case}"
             );
         }

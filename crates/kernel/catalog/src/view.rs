@@ -19,7 +19,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Revision};
 use orana_state::{Address, ServiceDirectory, State};
 
 use super::{Service, ServiceId};
@@ -34,7 +34,7 @@ pub use records::{FeatureRecord, Records};
 #[derive(Clone)]
 pub struct View {
     /// The services contain all changes up to this command.
-    pub revision: i64,
+    pub revision: Revision,
     /// The [`Catalog::config_change_count`] of the state.
     pub config_changes: u64,
     records: Records,
@@ -118,7 +118,7 @@ impl Deref for UnrestrictedView {
 }
 
 impl View {
-    fn new(state: State, table: Arc<ServiceTable>, revision: i64, config_changes: u64) -> View {
+    fn new(state: State, table: Arc<ServiceTable>, revision: Revision, config_changes: u64) -> View {
         View {
             revision,
             config_changes,
@@ -134,7 +134,7 @@ impl View {
         let listings: Vec<_> = directories.iter().map(read).collect();
         let mut cache = ServiceCache::default();
         cache.apply(&state, cache.changes_to(listings));
-        let revision = state.zxid().0;
+        let revision = state.zxid();
         View::new(state, cache.table(), revision, 0)
     }
 
@@ -148,8 +148,8 @@ impl View {
     }
 
     /// The revision of the configs and records, which can be later than that of the services.
-    pub fn config_revision(&self) -> i64 {
-        self.state().zxid().0
+    pub fn config_revision(&self) -> Revision {
+        self.state().zxid()
     }
 
     fn shows(&self, service: &Service) -> bool {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use orana_catalog::{ConfigId, Records, configs_of};
-use orana_core::Timestamp;
 use orana_core::audit::RoutingChangeKind;
+use orana_core::{Revision, Timestamp};
 use orana_state::audit::AuditEntry;
 
 /// Selects the newest entries.
@@ -19,7 +19,7 @@ pub struct AuditQuery {
     /// The latest time.
     pub to: Option<Timestamp>,
     /// Only entries with a lower revision.
-    pub before: Option<i64>,
+    pub before: Option<Revision>,
     /// The maximum number of entries.
     pub limit: usize,
 }
@@ -28,7 +28,7 @@ impl AuditQuery {
     /// The matching entries for which `is_wanted` holds, the newest one first. Blocks.
     pub fn search(&self, records: &Records, is_wanted: impl Fn(&AuditEntry) -> bool) -> Vec<AuditEntry> {
         let matches = |entry: &AuditEntry| {
-            self.before.is_none_or(|before| entry.zxid.0 < before)
+            self.before.is_none_or(|before| entry.zxid < before)
                 && self.to.is_none_or(|to| entry.at <= to)
                 && !(self.hides_routine && is_routine(entry))
                 && self

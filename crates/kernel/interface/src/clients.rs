@@ -2,6 +2,7 @@
 
 use orana_access::ProtocolKind;
 use orana_catalog::{ClientScope, Config, ConfigListener, Exception, MemberClients, Service, SubscriberReport};
+use orana_core::Revision;
 use orana_state::ServiceDirectory;
 
 use crate::kernel::Kernel;
@@ -20,7 +21,7 @@ impl Kernel {
     pub async fn subscribers<'s>(
         &self,
         services: impl IntoIterator<Item = &'s Service>,
-        revision: i64,
+        revision: Revision,
     ) -> SubscriberReport {
         let directories = Vec::from_iter(services.into_iter().map(|service| service.id.directory().clone()));
         self.catalog.subscribers(&directories, revision).await
@@ -31,7 +32,7 @@ impl Kernel {
         &self,
         _: Exception,
         directories: &[ServiceDirectory],
-        revision: i64,
+        revision: Revision,
     ) -> SubscriberReport {
         self.catalog.subscribers(directories, revision).await
     }

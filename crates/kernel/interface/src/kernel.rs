@@ -10,10 +10,10 @@ use orana_catalog::{
     Author, Catalog, ConfigPlan, Exception, HttpProbe, Listing, ProbeOutcome, ProbeOwner, Records, UnrestrictedView,
     View,
 };
-use orana_core::BoxFuture;
+use orana_core::{BoxFuture, Revision};
 use orana_member::supervisor::Supervisor;
 use orana_state::audit::{AuditNote, AuditedChange};
-use orana_state::{CommandAction, RecordWrite, RejectionReason, State, Zxid};
+use orana_state::{CommandAction, RecordWrite, RejectionReason, State};
 use orana_transport::routing::{RequestCheck, RequestScope};
 use orana_transport::{ApiError, ApiResult};
 use tokio::sync::watch;
@@ -117,7 +117,7 @@ impl Kernel {
         caller: &Caller,
         note: AuditNote,
         change: AuditedChange,
-    ) -> ApiResult<Result<Zxid, RejectionReason>> {
+    ) -> ApiResult<Result<Revision, RejectionReason>> {
         let change = AuditedChange {
             note: Some(note),
             ..change
@@ -136,7 +136,7 @@ impl Kernel {
         note: AuditNote,
         writes: Vec<RecordWrite>,
     ) -> ApiResult<Written> {
-        let Zxid(revision) = self.commit(caller, note, record_change(writes)).await??;
+        let revision = self.commit(caller, note, record_change(writes)).await??;
         Ok(Written { revision })
     }
 
@@ -144,7 +144,7 @@ impl Kernel {
     ///
     /// # Errors
     /// If this member cannot write, or a config has changed since it was read.
-    pub async fn commit_configs(&self, caller: &Caller, note: AuditNote, plan: ConfigPlan) -> ApiResult<Zxid> {
+    pub async fn commit_configs(&self, caller: &Caller, note: AuditNote, plan: ConfigPlan) -> ApiResult<Revision> {
         Ok(self.catalog.commit(Author::Client(caller), note, plan).await?)
     }
 
@@ -156,7 +156,7 @@ impl Kernel {
         &self,
         caller: &Caller,
         action: CommandAction,
-    ) -> ApiResult<Result<Zxid, RejectionReason>> {
+    ) -> ApiResult<Result<Revision, RejectionReason>> {
         let member = self.catalog.member();
         member.wait_for_capacity().await;
         let outcome = member.propose(caller.command(action)).await?;
@@ -174,7 +174,7 @@ impl Kernel {
     }
 
     /// The latest command that this member has applied.
-    pub fn revision(&self) -> i64 {
+    pub fn revision(&self) -> Revision {
         self.catalog.revision()
     }
 

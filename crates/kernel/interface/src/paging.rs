@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use orana_api::{ListOptions, MAX_PAGE_SIZE, Page, Problem, ProblemCode};
+use orana_core::Revision;
 use orana_transport::{ApiError, ApiResult};
 use serde::Serialize;
 use serde_json::Value;
@@ -16,7 +17,7 @@ const MAX_PAGE: u32 = 1 << 30;
 pub struct PageSelector {
     options: ListOptions,
     max_size: u32,
-    revision: i64,
+    revision: Revision,
 }
 
 /// A page with its rows.
@@ -46,7 +47,7 @@ impl From<Option<f64>> for SortKey {
 
 impl PageSelector {
     /// Selects the page that `options` ask for, from a list that was read at `revision`.
-    pub fn new(options: ListOptions, revision: i64) -> PageSelector {
+    pub fn new(options: ListOptions, revision: Revision) -> PageSelector {
         PageSelector {
             options,
             max_size: MAX_PAGE_SIZE,
@@ -188,7 +189,9 @@ mod tests {
             size: Some(size),
             wants_all_rows: false,
         };
-        let selected = PageSelector::new(options, 0).of(&rows).map_err(|error| error.code())?;
+        let selected = PageSelector::new(options, Revision::ZERO)
+            .of(&rows)
+            .map_err(|error| error.code())?;
         assert_eq!(selected.page.total, 3);
         Ok(selected.rows.iter().map(|row| row.name).collect())
     }
@@ -204,7 +207,7 @@ mod tests {
         let described = std::cell::RefCell::new(Vec::new());
         let key_of = |calls: &u32, _: &str| Some(SortKey::Number(f64::from(*calls)));
         let describe = |calls: &u32| described.borrow_mut().push(*calls);
-        let selected = PageSelector::new(options, 0).describing_with_keys(&[3, 9, 1, 5], key_of, describe);
+        let selected = PageSelector::new(options, Revision::ZERO).describing_with_keys(&[3, 9, 1, 5], key_of, describe);
         assert!(selected.is_ok());
         assert_eq!(described.into_inner(), [9, 5]);
     }

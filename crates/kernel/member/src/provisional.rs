@@ -25,7 +25,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use orana_core::Timestamp;
-use orana_state::{LeaseId, Zxid};
+use orana_state::{LeaseId, State};
 
 use self::liveness::{ReviewContext, suspect_orders};
 use self::overlay::{Observers, Overlay};
@@ -138,7 +138,7 @@ impl LocalMember {
             let random = getrandom::u64().unwrap_or_else(|_| wall_time().as_millis().unsigned_abs());
             // A fork releases the instances that a readiness gate holds. Otherwise, it starts out equal to its base.
             let differs_from_base = !base.holds().is_empty();
-            *overlay = Some(Overlay::new(base, Zxid::of_new_fork(random), wall_time()));
+            *overlay = Some(Overlay::new(base, State::new_fork_zxid(random), wall_time()));
             registry.has_overlay.store(true, Ordering::Release);
             if differs_from_base {
                 self.report_new_fork();

@@ -1,6 +1,8 @@
 //! A copy of the state to which one member applies commands that are not in the log. A member without quorum
 //! keeps provisional registrations in it. A fork is never written to disk.
 
+use orana_core::Revision;
+
 use crate::id::Zxid;
 use crate::registry::instance::InstanceRef;
 use crate::state::State;
@@ -16,16 +18,14 @@ pub(crate) struct Fork {
     suspects_may_live: bool,
 }
 
-impl Zxid {
+impl State {
     /// A zxid for [`State::fork`], made from a random number, so that the revisions of two forks differ.
-    pub fn of_new_fork(random: u64) -> Zxid {
+    pub fn new_fork_zxid(random: u64) -> Zxid {
         let range = Zxid::ORIGIN.0.unsigned_abs() / 2;
         Zxid(FORK_ORIGIN + (random % range).cast_signed())
     }
-}
 
-impl State {
-    /// A copy whose next command follows `last`: a [`Zxid::of_new_fork`], or the last zxid of the previous fork.
+    /// A copy whose next command follows `last`: a [`State::new_fork_zxid`], or the last zxid of the previous fork.
     /// The readiness gate holds no instance in it.
     #[must_use]
     pub fn fork(&self, last: Zxid) -> State {
@@ -57,11 +57,11 @@ impl State {
 
     /// The revision under which clients know a change. That of a provisional change is below [`Zxid::ORIGIN`], so
     /// no client seems to have seen a command that the log does not have yet. Compare revisions for equality.
-    pub fn revision_of(&self, changed: Zxid) -> i64 {
+    pub fn revision_of(&self, changed: Zxid) -> Revision {
         if self.is_provisional(changed) {
-            changed.0 - FORK_ORIGIN
+            Revision(changed.0 - FORK_ORIGIN)
         } else {
-            changed.0
+            changed
         }
     }
 
@@ -83,8 +83,8 @@ impl State {
 }
 
 /// Whether a revision is one of a fork, or older than any command of a log.
-pub fn is_provisional_revision(revision: i64) -> bool {
-    (1..Zxid::ORIGIN.0).contains(&revision)
+pub fn is_provisional_revision(revision: Revision) -> bool {
+    (Revision(1)..Revision::ORIGIN).contains(&revision)
 }
 
 impl InstanceRef<'_> {
@@ -105,11 +105,11 @@ mod tests {
         let state = State::new();
         let revoke = Command::of_server(CommandAction::Revoke(LeaseId(1)));
         for random in [0, u64::MAX] {
-            let mut fork = state.fork(Zxid::of_new_fork(random));
+            let mut fork = state.fork(State::new_fork_zxid(random));
             let changed = fork.apply_command(&revoke, &mut Vec::new()).zxid;
             assert!(is_provisional_revision(fork.revision_of(changed)));
             assert_eq!(fork.replicated_zxid(), state.zxid());
-            assert_eq!(fork.revision_of(state.zxid()), state.zxid().0);
+            assert_eq!(fork.revision_of(state.zxid()), state.zxid());
         }
     }
 }

@@ -299,6 +299,8 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::Revision;
+
     use super::*;
     use crate::LeaseId;
 
@@ -421,7 +423,7 @@ mod tests {
     #[test]
     fn the_audit_log_does_not_count() {
         let mut state = State::new();
-        let event = orana_core::audit::AuditEvent::BackupStarted { revision: 1 };
+        let event = orana_core::audit::AuditEvent::BackupStarted { revision: Revision(1) };
         let change = crate::audit::AuditedChange {
             note: Some(crate::audit::AuditNote::new(event, None)),
             ..Default::default()

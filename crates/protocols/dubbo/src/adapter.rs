@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use orana_access::{AccessControl, Caller, ProtocolKind};
 use orana_catalog::{
-    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, Subscriber, SubscriberIndex, SubscriberSource,
-    SubscriptionTarget,
+    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, ListProgress, Subscriber, SubscriberIndex,
+    SubscriberSource, SubscriptionTarget,
 };
 use orana_core::registry::tree;
-use orana_core::{ClientThrottle, ServiceSelector};
+use orana_core::{ClientThrottle, Revision, ServiceSelector};
 use orana_member::MemberHandle;
 use orana_member::panic_policy::Mutex;
 use orana_rpc::dubbo::CallerConnection;
@@ -182,7 +182,7 @@ impl SubscriberSource for DubboAdapter {
                     let category = providers.or(categories.first()).map_or("", |category| category);
                     let path = crate::layout::category_path(query.interface(), category);
                     let revision = subscription.is_delivering().then_some(0);
-                    (SubscriptionTarget::Node(Arc::from(&*path)), revision)
+                    (SubscriptionTarget::Node(Arc::from(&*path)), revision.map(Revision))
                 });
             }
         }
@@ -218,7 +218,11 @@ impl SubscriberSource for DubboAdapter {
                         address: session.peer,
                         account: None,
                         label: ClientLabel::default(),
-                        revision: if subscription.is_delivering() { 0 } else { i64::MAX },
+                        progress: if subscription.is_delivering() {
+                            ListProgress::Through(Revision::ZERO)
+                        } else {
+                            ListProgress::Current
+                        },
                         lease,
                         service: None,
                         selector: query.selector(),

@@ -13,7 +13,7 @@ use std::time::Duration;
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_state::{ClientProtocol, ServiceDirectory, path};
 use orana_wire::eureka::{
     ActionType, ApplicationsHead, DocumentFormat, InstanceDetail, InstanceInfo, InstanceStatus, hash_code,
@@ -51,7 +51,7 @@ pub(crate) struct ApplicationList {
     /// Instances that were removed, by application.
     removed: Arc<BTreeMap<Arc<str>, Vec<RemovedInstance>>>,
     /// The last change of the state that the list reflects.
-    revision: i64,
+    revision: Revision,
 }
 
 /// The services whose names differ only in case.
@@ -248,7 +248,7 @@ impl ApplicationList {
 
     fn head<'a>(&self, hash_code: &'a str) -> ApplicationsHead<'a> {
         ApplicationsHead {
-            version: self.revision,
+            version: self.revision.0,
             hash_code,
         }
     }

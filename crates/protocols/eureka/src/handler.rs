@@ -9,6 +9,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_catalog::{Access, ClientLabel, ListRead, application_directory};
+use orana_core::Revision;
 use orana_member::wall_time;
 use orana_state::ServiceDirectory;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -179,7 +180,7 @@ impl<'r> RequestHandler<'r> {
     }
 
     /// A drain waits for the clients that poll.
-    fn record_poll(&self, revision: i64) {
+    fn record_poll(&self, revision: Revision) {
         let read = ListRead {
             caller: self.caller,
             port: 0,

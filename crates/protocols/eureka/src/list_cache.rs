@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use bytes::Bytes;
 use orana_catalog::Catalog;
+use orana_core::Revision;
 use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, PushPacer, TopicPace, wall_time};
 use orana_transport::gzip::compress;
@@ -54,7 +55,7 @@ struct EncodedList {
     /// [`Catalog::generation`] before the list was read.
     generation: u64,
     /// The answer contains all changes up to this revision.
-    revision: i64,
+    revision: Revision,
     encoded_at: Instant,
     pace: TopicPace,
 }
@@ -63,7 +64,7 @@ struct EncodedList {
 pub(crate) struct ListDocument {
     pub(crate) bytes: Bytes,
     /// It contains all changes up to this revision.
-    pub(crate) revision: i64,
+    pub(crate) revision: Revision,
 }
 
 impl EncodedList {
@@ -193,7 +194,7 @@ mod tests {
             encoded_at: t0,
             pace: pace_after(Duration::from_millis(cost), pacer, t0),
             serial: 0,
-            revision: 0,
+            revision: Revision::ZERO,
         };
         let is_valid = |cost, only_changes, generation, age| {
             let pacer = PushPacer::new(Duration::from_secs(1));

@@ -55,7 +55,7 @@ pub(crate) async fn get_backup(
         .map_err(|_| ApiError::unavailable(rejection))?;
     let backup = source.member.back_up().await;
     caller.audit(AuditEvent::BackupStarted {
-        revision: backup.header().zxid.0,
+        revision: backup.header().zxid,
     });
     Ok(stream(backup, permit))
 }

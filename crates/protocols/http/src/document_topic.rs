@@ -8,6 +8,7 @@ use orana_api::instances::StoredDocument;
 use orana_catalog::{
     Config, ConfigClient, ConfigId, ConfigListener, ConfigSubscription, ListenerSource, canary_history,
 };
+use orana_core::Revision;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, MemberHandle};
 use orana_state::State;
@@ -41,14 +42,14 @@ struct DocumentListener {
 #[derive(Clone, Default)]
 struct ClientProgress {
     /// The revision that the client has received.
-    sent: Option<i64>,
+    sent: Option<Revision>,
     /// The revision that it has rejected, and why.
-    rejected: Option<(i64, String)>,
+    rejected: Option<(Revision, String)>,
 }
 
 /// The version of a document that one client gets.
 struct SelectedVersion {
-    revision: i64,
+    revision: Revision,
     /// The content of a canary release.
     canary: Option<orana_api::ContentBytes>,
 }
@@ -71,7 +72,7 @@ impl DocumentListener {
         let config = Config::read(state, id).ok()?;
         let release = config.canary_like(config.release_for(&self.client)?.audience?)?;
         Some(SelectedVersion {
-            revision: release.changed.0,
+            revision: release.changed,
             canary: Some(release.stored.version.content.clone()),
         })
     }
@@ -131,7 +132,7 @@ impl DocumentTopic {
     }
 
     /// Rereads the document and returns the revision to send. `sent` is the revision that the client already has.
-    pub(crate) fn read(&mut self, sent: Option<i64>) -> i64 {
+    pub(crate) fn read(&mut self, sent: Option<Revision>) -> Revision {
         let listener = &self.listener;
         let has_quorum = listener.member.has_quorum();
         listener.member.read(|state| {
@@ -164,12 +165,12 @@ impl DocumentTopic {
         self.unsent.take().unwrap_or_default()
     }
 
-    pub(crate) fn record_sent(&self, revision: Option<i64>) {
+    pub(crate) fn record_sent(&self, revision: Option<Revision>) {
         self.listener.progress.lock().sent = revision;
     }
 
     /// The client has received `revision`, but keeps its previous version.
-    pub(crate) fn record_rejection(&self, revision: i64, reason: &str) {
+    pub(crate) fn record_rejection(&self, revision: Revision, reason: &str) {
         let reason = reason[..reason.floor_char_boundary(MAX_REASON_BYTES)].replace(char::is_control, " ");
         self.listener.progress.lock().rejected = Some((revision, reason));
     }

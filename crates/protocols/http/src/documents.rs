@@ -16,6 +16,7 @@ use orana_catalog::{
     AttributePatch, Author, CatalogError, Config, ConfigId, ConfigPatch, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES,
     Publication,
 };
+use orana_core::Revision;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -90,10 +91,10 @@ impl Document {
     }
 
     /// The command that has last changed it; 0 if it does not exist.
-    pub(crate) fn revision(&self, state: &State) -> i64 {
+    pub(crate) fn revision(&self, state: &State) -> Revision {
         match self.record() {
-            Some(id) => id.record_changed(state).map_or(0, |zxid| zxid.0),
-            None => state.node(&self.path).map_or(0, |node| node.stat().mzxid.0),
+            Some(id) => id.record_changed(state).map_or(Revision::ZERO, |zxid| zxid),
+            None => state.node(&self.path).map_or(Revision::ZERO, |node| node.stat().mzxid),
         }
     }
 
@@ -188,7 +189,7 @@ pub(crate) async fn delete(server: InstanceServer, path: PathName) -> Result<Sta
     match &document.config {
         Some(id) if document.node().is_none() => {
             server.catalog().catch_up().await?;
-            if server.member().read(|state| document.revision(state)) == 0 {
+            if server.member().read(|state| document.revision(state)) == Revision::ZERO {
                 return Err(ApiError::not_found(format!("there is no document `{}`", document.path)));
             }
             write_record(&server, &document, id, ContentBytes::default(), None).await?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use orana_catalog::{CatalogError, ListReader, Listing, ListingSubscription};
+use orana_core::Revision;
 use orana_member::{
     ClientShare, MemberHandle, PendingWakeups, Reservation, WatchEvent, WatchHandle, WatchKind, WatchObserver,
 };
@@ -22,7 +23,7 @@ pub(crate) struct Topic {
     /// As the client has written it.
     pub(crate) name: Box<str>,
     /// The revision that the client has.
-    sent: Option<i64>,
+    sent: Option<Revision>,
     source: TopicSource,
     _reservation: Reservation,
 }
@@ -42,7 +43,7 @@ struct WatchedList {
     /// The list that the client has, if it gets deltas.
     base: Option<Arc<Listing>>,
     /// The revision of a list that was too large to send.
-    skipped: Option<i64>,
+    skipped: Option<Revision>,
 }
 
 /// Reports changes of the nodes behind all topics of one stream.
@@ -124,7 +125,7 @@ impl Topic {
     }
 
     /// Reads the topic, and returns its revision.
-    pub(crate) fn read(&mut self, member: &MemberHandle) -> i64 {
+    pub(crate) fn read(&mut self, member: &MemberHandle) -> Revision {
         match &mut self.source {
             TopicSource::List(list) => {
                 list.listing = list.subscription.listing();
@@ -136,11 +137,11 @@ impl Topic {
     }
 
     /// The revision that the client has.
-    pub(crate) fn sent(&self) -> Option<i64> {
+    pub(crate) fn sent(&self) -> Option<Revision> {
         self.sent
     }
 
-    pub(crate) fn set_sent(&mut self, revision: Option<i64>) {
+    pub(crate) fn set_sent(&mut self, revision: Option<Revision>) {
         self.sent = revision;
         if let Some(document) = self.document() {
             document.record_sent(revision);

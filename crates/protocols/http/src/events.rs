@@ -20,7 +20,7 @@ use futures_util::future::{BoxFuture, OptionFuture};
 use futures_util::stream::{self, FuturesUnordered, StreamExt};
 use orana_access::Role;
 use orana_api::instances::TopicPosition;
-use orana_state::Zxid;
+use orana_core::Revision;
 use orana_transport::ApiError;
 use orana_transport::http::read_body;
 use orana_transport::http::timeouts::{KEEPALIVE_INTERVAL, RECONNECT_DELAY};
@@ -103,7 +103,7 @@ pub(crate) async fn subscribe_to_topics(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let Query(query) = query?;
-    let last: Option<i64> = headers
+    let last: Option<Revision> = headers
         .get("last-event-id")
         .and_then(|id| id.to_str().ok()?.parse().ok());
     let names = query.topics.as_deref().unwrap_or_default();
@@ -128,12 +128,12 @@ pub(crate) async fn subscribe_to_topics(
             topic.set_sent(last);
         } else if topic.document().is_some_and(DocumentTopic::may_have_gone_back) {
             // The last ID does not tell which version the client has, so it gets the present one again.
-        } else if revision >= Zxid::ORIGIN.0 && Some(revision) <= complete {
+        } else if revision >= Revision::ORIGIN && Some(revision) <= complete {
             // A lower revision is provisional, or that of something removed, which the client may have missed.
             topic.set_sent(Some(revision));
         }
         if Some(revision) >= last {
-            complete = last.map(|last| last.saturating_sub(1));
+            complete = last.map(|last| Revision(last.0.saturating_sub(1)));
         }
     }
     Ok(stream.into_response())
@@ -332,7 +332,7 @@ impl EventStream {
                 event = event.event(&topic.name);
                 topic.keep_as_base();
             }
-            let id = if hides_revisions { 0 } else { revision };
+            let id = if hides_revisions { Revision::ZERO } else { revision };
             events.push(event.id(id.to_string()).data(String::from_utf8_lossy(&data)));
         }
         self.has_read_fork = reads_fork || (self.has_read_fork && has_later);

@@ -4,10 +4,10 @@
 use orana_access::Caller;
 use orana_api::imports::{ConfigTimes, ImportStats, ImportedStats, NodeStatCopy, RejectedCopy};
 use orana_catalog::{CatalogError, ConfigId};
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Revision};
 use orana_member::MemberHandle;
 use orana_state::stat_import::{ImportedStat, ImportedTimes, ImportedVersions, StatImport};
-use orana_state::{CommandAction, CommandEffect, RejectionReason, State, Zxid};
+use orana_state::{CommandAction, CommandEffect, RejectionReason, State};
 use orana_transport::ApiError;
 
 /// The state is locked while one request is applied.
@@ -85,7 +85,7 @@ fn of_node(node: &NodeStatCopy) -> ImportedStat {
         ..ImportedStat::default()
     };
     if let Some(original) = node.original {
-        stat.expected = Zxid(original.expected_mzxid);
+        stat.expected = Revision(original.expected_mzxid);
         stat.versions = Some(ImportedVersions {
             data: original.version,
             acl: original.aversion,

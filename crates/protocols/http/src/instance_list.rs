@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use orana_api::instances::{InstanceList, ListedInstance};
 use orana_catalog::{Catalog, ListReader, ListedEntry, Listing};
+use orana_core::Revision;
 use orana_core::registry::tree;
 use orana_member::MemberError;
 use orana_state::{InstanceKind, LeaseId, ServiceDirectory};
@@ -61,7 +62,7 @@ pub(crate) async fn list(
     let known = match &query.revision {
         Some(revision) => Some(
             revision
-                .parse::<i64>()
+                .parse::<Revision>()
                 .map_err(|_| ApiError::field("revision", "expected the number from an earlier response"))?,
         ),
         None => known_revision(&headers),
@@ -106,13 +107,13 @@ pub(crate) async fn list(
 }
 
 /// The revision in the header `If-None-Match`.
-fn known_revision(headers: &HeaderMap) -> Option<i64> {
+fn known_revision(headers: &HeaderMap) -> Option<Revision> {
     let tag = headers.get(header::IF_NONE_MATCH)?.to_str().ok()?;
     tag.trim_start_matches("W/").trim_matches('"').parse().ok()
 }
 
 /// Weak, because the remaining times of the leases change without a new revision.
-fn tag(revision: i64) -> String {
+fn tag(revision: Revision) -> String {
     format!("W/\"{revision}\"")
 }
 
@@ -348,8 +349,8 @@ mod tests {
             let headers = [(header::IF_NONE_MATCH, tag.parse().expect("a value"))];
             known_revision(&headers.into_iter().collect())
         };
-        assert_eq!(known(&tag(12)), Some(12));
-        assert_eq!(known("\"12\""), Some(12));
+        assert_eq!(known(&tag(Revision(12))), Some(Revision(12)));
+        assert_eq!(known("\"12\""), Some(Revision(12)));
         assert_eq!(known("*"), None);
     }
 }

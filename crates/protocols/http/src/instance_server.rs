@@ -12,9 +12,11 @@ use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use orana_access::{AccessDenied, Caller, Role};
 use orana_catalog::{Catalog, ClientLabel, ListRead};
-use orana_core::{Address, NamespaceId};
+use orana_core::{Address, NamespaceId, Revision};
 use orana_member::MemberHandle;
-use orana_state::{CommandAction, CommandEffect, LeaseId, RejectionReason, ServiceDirectory, is_provisional_revision};
+use orana_state::{
+    CommandAction, CommandEffect, LeaseId, RejectionReason, ServiceDirectory, State, is_provisional_revision,
+};
 use orana_transport::ApiError;
 use orana_transport::http::HttpConnection;
 use orana_transport::traffic::TrafficCounters;
@@ -47,7 +49,7 @@ pub trait OperatorTopics: Send + Sync {
     ///
     /// # Errors
     /// If a topic is unknown, or too many streams are open.
-    fn stream(&self, caller: Caller, topics: &str, last_id: Option<i64>) -> Result<Response, ApiError>;
+    fn stream(&self, caller: Caller, topics: &str, last_id: Option<Revision>) -> Result<Response, ApiError>;
 }
 
 impl InstanceApi {
@@ -165,7 +167,13 @@ impl InstanceServer {
     }
 
     /// Records that the client has the list of this revision. `port` is 0 if it polls.
-    pub(crate) fn record_read(&self, port: u16, directory: &ServiceDirectory, revision: i64, lease: Option<LeaseId>) {
+    pub(crate) fn record_read(
+        &self,
+        port: u16,
+        directory: &ServiceDirectory,
+        revision: Revision,
+        lease: Option<LeaseId>,
+    ) {
         let read = ListRead {
             caller: &self.caller,
             port,
@@ -197,7 +205,7 @@ impl InstanceServer {
     }
 
     /// The client may have the revision `known` from another member, which is ahead of this one.
-    pub(crate) async fn catch_up_with(&self, known: Option<i64>) -> Result<(), ApiError> {
+    pub(crate) async fn catch_up_with(&self, known: Option<Revision>) -> Result<(), ApiError> {
         if known > Some(self.catalog().revision()) {
             self.member().catch_up_with_instances().await?;
         }
@@ -208,13 +216,13 @@ impl InstanceServer {
     }
 
     /// Whether this member has no quorum, and lacks the command that a client knows.
-    pub(crate) fn is_behind(&self, known: Option<i64>) -> bool {
-        self.member().is_provisional() && known > Some(self.member().read(|state| state.zxid().0))
+    pub(crate) fn is_behind(&self, known: Option<Revision>) -> bool {
+        self.member().is_provisional() && known > Some(self.member().read(State::zxid))
     }
 
     /// Whether a client that has the revision `known` of a list or a document must get `revision`. A member that
     /// cannot catch up sends it nothing older, except with provisional changes.
-    pub(crate) fn is_news(&self, known: Option<i64>, revision: i64) -> bool {
+    pub(crate) fn is_news(&self, known: Option<Revision>, revision: Revision) -> bool {
         known != Some(revision) && (is_provisional_revision(revision) || !self.is_behind(known))
     }
 }

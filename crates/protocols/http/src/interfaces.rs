@@ -5,8 +5,8 @@ use axum::Json;
 use axum::extract::Query;
 use axum::extract::rejection::QueryRejection;
 use orana_api::instances::InterfaceList;
-use orana_core::NamespaceId;
 use orana_core::registry::tree;
+use orana_core::{NamespaceId, Revision};
 use orana_member::MemberHandle;
 use orana_state::{Permission, path};
 use orana_transport::ApiError;
@@ -73,7 +73,7 @@ impl RegistryRoot {
     }
 
     /// A command that is no older than the last one that has added or removed a name; 0 if there are none.
-    pub(crate) fn revision(&self, member: &MemberHandle) -> i64 {
+    pub(crate) fn revision(&self, member: &MemberHandle) -> Revision {
         member.read_instances(|state| {
             let changed = match self.node() {
                 Some(root) => state.node(root).map(|node| node.stat().pzxid),
@@ -83,7 +83,7 @@ impl RegistryRoot {
                     .filter_map(|directory| state.registrations_changed(&self.namespace, &directory))
                     .max(),
             };
-            changed.map_or(0, |zxid| state.revision_of(zxid))
+            changed.map_or(Revision::ZERO, |zxid| state.revision_of(zxid))
         })
     }
 

@@ -43,8 +43,10 @@ use std::sync::{Arc, Weak};
 
 use orana_access::{AccessControl, ProtocolKind};
 use orana_catalog::{
-    Catalog, ClientCollector, ClientSubscriptions, ServiceId, Subscriber, SubscriberSource, SubscriptionTarget,
+    Catalog, ClientCollector, ClientSubscriptions, ListProgress, ServiceId, Subscriber, SubscriberSource,
+    SubscriptionTarget,
 };
+use orana_core::Revision;
 use orana_member::MemberHandle;
 use orana_state::{LeaseId, ServiceDirectory};
 use orana_transport::scheduler::Scheduler;
@@ -184,7 +186,12 @@ impl SubscriberSource for NacosGrpcAdapter {
             for subscription in connection.configs.lock().values() {
                 let id = subscription.config_id();
                 let is_behind = || !subscription.is_current(&config_client);
-                client.add_subscription(|| (SubscriptionTarget::Config(id.clone()), is_behind().then_some(0)));
+                client.add_subscription(|| {
+                    (
+                        SubscriptionTarget::Config(id.clone()),
+                        is_behind().then_some(Revision::ZERO),
+                    )
+                });
                 client.set_receipt(subscription.receipt());
             }
         }
@@ -208,12 +215,13 @@ impl SubscriberSource for NacosGrpcAdapter {
                         address: connection.peer,
                         account: None,
                         label: connection.label(),
-                        revision: i64::MAX,
+                        progress: ListProgress::Current,
                         lease: connection.lease(),
                         service: Some(name.clone()),
                         selector: None,
                     });
-                    subscriber.revision = subscriber.revision.min(revision.unwrap_or(i64::MAX));
+                    let progress = revision.map_or(ListProgress::Current, ListProgress::Through);
+                    subscriber.progress = subscriber.progress.min(progress);
                 }
             }
             found.extend(by_client.into_values().map(|subscriber| ClientSubscriptions {

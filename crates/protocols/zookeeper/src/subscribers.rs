@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 use ahash::RandomState;
 use orana_access::ProtocolKind;
 use orana_catalog::{
-    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, ConfigId, ConfigListener, Subscriber,
+    ClientCollector, ClientLabel, ClientScope, ClientSubscriptions, ConfigId, ConfigListener, ListProgress, Subscriber,
     SubscriberIndex, SubscriberSource, SubscriptionTarget,
 };
+use orana_core::Revision;
 use orana_member::WatchKind;
 use orana_state::{ServiceDirectory, State, drain, path};
 use orana_wire::zookeeper::ClientRequest;
@@ -31,7 +32,7 @@ pub(crate) type ListReaders = SubscriberIndex<u64, u64>;
 /// The lists of services that a connection has read with a watch, by the hash of their paths.
 #[derive(Default)]
 pub(crate) struct WatchedLists {
-    revisions: HashMap<u64, i64, RandomState>,
+    revisions: HashMap<u64, Revision, RandomState>,
     behind_since: HashMap<u64, Instant, RandomState>,
 }
 
@@ -56,7 +57,7 @@ impl ClientConnection {
             let mut lists = self.watched_lists.lock();
             let hash = self.adapter.path_hasher.hash_one(&**path);
             let has_room = lists.revisions.len() < MAX_WATCHES_PER_CONNECTION;
-            if has_room && lists.revisions.insert(hash, revision).is_none() {
+            if has_room && lists.revisions.insert(hash, Revision(revision)).is_none() {
                 self.adapter.list_readers.lock().insert(hash, self.id);
             }
             lists.behind_since.remove(&hash);
@@ -84,7 +85,7 @@ impl ClientConnection {
     }
 
     /// The revision of the list that a client without a watch on it still has; `None` if it has unsubscribed.
-    fn outdated_revision(&self, hash: u64, now: Instant) -> Option<i64> {
+    fn outdated_revision(&self, hash: u64, now: Instant) -> Option<Revision> {
         let mut lists = self.watched_lists.lock();
         let revision = *lists.revisions.get(&hash)?;
         let behind_since = *lists.behind_since.entry(hash).or_insert(now);
@@ -100,8 +101,8 @@ impl ZooKeeperAdapter {
         watchers
     }
 
-    /// The subscribers of one list, each with the revision that it has.
-    fn subscribers_of(&self, path: &str, now: Instant) -> Vec<(Arc<ClientConnection>, i64)> {
+    /// The subscribers of one list, each with its progress.
+    fn subscribers_of(&self, path: &str, now: Instant) -> Vec<(Arc<ClientConnection>, ListProgress)> {
         // The watchers come first: a client whose watch fires in between is then still found among the readers.
         let mut current = self.watchers(path, WatchKind::Child);
         let hash = self.path_hasher.hash_one(path);
@@ -109,18 +110,22 @@ impl ZooKeeperAdapter {
         // Only the caches of Curator use persistent watches, and only for instances of applications.
         current.retain(|connection| readers.remove(&connection.id) || !path.ends_with("/providers"));
 
-        let mut subscribers = Vec::from_iter(current.into_iter().map(|connection| (connection, i64::MAX)));
+        let mut subscribers = Vec::from_iter(
+            current
+                .into_iter()
+                .map(|connection| (connection, ListProgress::Current)),
+        );
         for id in readers {
             let Some(connection) = self.connections.lock().get(&id).cloned() else {
                 continue;
             };
             // The client may have read the list again since the watchers were collected.
-            let revision = if connection.is_watching(path, WatchKind::Child) {
-                Some(i64::MAX)
+            let progress = if connection.is_watching(path, WatchKind::Child) {
+                Some(ListProgress::Current)
             } else {
-                connection.outdated_revision(hash, now)
+                connection.outdated_revision(hash, now).map(ListProgress::Through)
             };
-            subscribers.extend(revision.map(|revision| (connection, revision)));
+            subscribers.extend(progress.map(|progress| (connection, progress)));
         }
         subscribers
     }
@@ -163,16 +168,16 @@ impl SubscriberSource for ZooKeeperAdapter {
             if !directory.namespace.is_public() {
                 continue;
             }
-            for (connection, revision) in self.subscribers_of(&directory.path, now) {
+            for (connection, progress) in self.subscribers_of(&directory.path, now) {
                 let subscriptions = found
-                    .entry((connection.id, revision))
+                    .entry((connection.id, progress))
                     .or_insert_with(|| ClientSubscriptions {
                         subscriber: Subscriber {
                             protocol: ProtocolKind::ZooKeeper,
                             address: connection.peer,
                             account: None,
                             label: ClientLabel::default(),
-                            revision,
+                            progress,
                             lease: connection.session.get().map(|session| session.lease),
                             service: None,
                             selector: None,

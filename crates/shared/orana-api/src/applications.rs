@@ -1,5 +1,6 @@
 //! Applications and addresses: two other ways to group the instances of services.
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -117,7 +118,7 @@ pub struct ApplicationGraph {
     /// The application.
     pub name: String,
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The applications that call it.
     pub callers: Vec<Neighbor>,
     /// The applications that it calls.

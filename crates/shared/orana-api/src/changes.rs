@@ -1,12 +1,13 @@
 //! Changes of rules and configurations: intents, their effect, undo, and the audit log.
 
-use orana_core::Timestamp;
-pub use orana_core::audit::{AuditEvent, RuleTemplateKind};
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::configs::ConfigName;
 use crate::rules::{CallerEffect, RuleChange, ShareEffect};
 use crate::{ExportFormat, ListOptions, ListRequest, Message, PointInTime, TextList, TimeSpan};
+
+pub use orana_core::audit::{AuditEvent, RuleTemplateKind};
 
 /// A load balancer of Dubbo.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,7 +147,7 @@ pub struct ChangeResult {
     /// The id for an undo; `null` if nothing was written.
     pub id: Option<String>,
     /// The number of its command, or of the latest one if nothing was written.
-    pub revision: i64,
+    pub revision: Revision,
     /// Whether it was only planned.
     pub dry_run: bool,
     /// When the server undoes it, in milliseconds since the Unix epoch.
@@ -266,7 +267,7 @@ pub struct AuditEntry {
     /// The revision as a string; the id of a change.
     pub id: String,
     /// The number of the command.
-    pub revision: i64,
+    pub revision: Revision,
     /// Milliseconds since the Unix epoch.
     pub at: Timestamp,
     /// `null` for an anonymous client, and for the server.
@@ -373,7 +374,7 @@ pub struct ListAudit {
     /// The latest time.
     pub to: Option<PointInTime>,
     /// Only entries with a lower revision: the `next` of the previous page.
-    pub before: Option<i64>,
+    pub before: Option<Revision>,
     /// The most entries; 50 if absent.
     pub size: Option<u32>,
     /// Responds with a file of all entries instead of a page.
@@ -400,9 +401,9 @@ endpoint!(ListAudit => AuditLog, GET "/v1/audit", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct AuditLog {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The value of `before` for the following page.
-    pub next: Option<i64>,
+    pub next: Option<Revision>,
     /// The rows.
     pub entries: Vec<AuditEntry>,
 }

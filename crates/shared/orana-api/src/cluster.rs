@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::overview::OpenProblem;
@@ -197,7 +197,7 @@ endpoint!(GetClusterHealth => ClusterHealth, GET "/v1/cluster/health", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ClusterHealth {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Whether the cluster has quorum.
     pub quorum: bool,
     /// All members.

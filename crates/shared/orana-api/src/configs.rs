@@ -4,18 +4,20 @@
 mod canary;
 mod drafts;
 
-use orana_core::Timestamp;
-pub use orana_core::audit::ConfigName;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
+
+use crate::changes::{ChangeResult, ValueChange};
+use crate::rules::RuleClause;
+use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
+
+pub use orana_core::audit::ConfigName;
 
 pub use self::canary::{
     CanaryEvent, CanaryEventKind, CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, ListListeners,
     ListenerCounts, ListenerList, PromoteCanaryRelease, StartCanaryRelease,
 };
 pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
-use crate::changes::{ChangeResult, ValueChange};
-use crate::rules::RuleClause;
-use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpan};
 
 /// The largest content of a configuration, for all protocols.
 pub const MAX_CONFIG_BYTES: usize = 10 << 20;
@@ -267,7 +269,7 @@ pub struct Config {
     /// The value for `If-Match`.
     pub etag: String,
     /// The number of the command that has written it.
-    pub revision: i64,
+    pub revision: Revision,
     /// Syntax errors and warnings.
     pub warnings: Vec<String>,
     /// The same with codes and arguments.

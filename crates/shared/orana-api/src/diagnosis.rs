@@ -1,5 +1,6 @@
 //! Why a client gets nothing for a name: what it asks for, and what exists under a similar name.
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -43,7 +44,7 @@ endpoint!(ExplainName => NameExplanation, GET "/v1/explanation", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NameExplanation {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Whether the name leads to a serving instance or to a config. With `client`: whether it does for all those processes.
     pub resolves: bool,
     /// The explanation, starting with the result.

@@ -1,6 +1,6 @@
 //! Drains: an address leaves all lists, and the operator learns when it is safe to stop it.
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::site_drains::FollowerDrain;
@@ -25,7 +25,7 @@ pub struct Drain {
     /// The namespaces of its services.
     pub namespaces: Vec<String>,
     /// The number of the command that has started it.
-    pub revision: i64,
+    pub revision: Revision,
     /// Its start, in milliseconds since the Unix epoch.
     pub at: Timestamp,
     /// When it expires, in milliseconds since the Unix epoch.
@@ -208,7 +208,7 @@ pub struct EndedDrain {
     /// `HOST` or `HOST:PORT`.
     pub address: String,
     /// The number of the command.
-    pub revision: i64,
+    pub revision: Revision,
 }
 
 /// Shows what a drain of these addresses would do.

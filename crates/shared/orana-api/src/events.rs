@@ -1,6 +1,6 @@
 //! The event log: when and why instances came, changed and went.
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{ExportFormat, ListOptions, ListRequest, Page, PointInTime, Side};
@@ -57,7 +57,7 @@ display_as_name!(EventOrigin);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EventEntry {
     /// The number of the command; 0 if the event is provisional.
-    pub revision: i64,
+    pub revision: Revision,
     /// Milliseconds since the Unix epoch.
     pub at: Timestamp,
     /// What has happened.

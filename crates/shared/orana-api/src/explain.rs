@@ -1,5 +1,6 @@
 //! Why a call of a consumer goes where it goes.
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 use crate::rules::{ConsumerName, RuleClause};
@@ -67,7 +68,7 @@ pub struct CallExplanation {
     /// The same consumer, with application and host as separate fields.
     pub caller: ConsumerName,
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The number of providers in the consumer's list.
     pub registered: usize,
     /// The number of providers that the registry leaves out.

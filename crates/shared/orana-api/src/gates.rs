@@ -1,6 +1,6 @@
 //! The readiness gate, which keeps a new process out of all instance lists until it is ready.
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{TimeSpan, Written};
@@ -50,7 +50,7 @@ endpoint!(SetGate => GateResult, PUT "/v1/gates/{namespace}", Json, path(namespa
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct GateResult {
     /// The number of the command that set it.
-    pub revision: i64,
+    pub revision: Revision,
     /// The service that the name was resolved to; `null` for the whole namespace.
     pub service: Option<String>,
     /// Whether no such service is registered yet, which may be a typo.
@@ -85,7 +85,7 @@ endpoint!(ListGates => GateList, GET "/v1/gates", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct GateList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by namespace and service.
     pub gates: Vec<Gate>,
 }
@@ -130,7 +130,7 @@ pub struct GetReadiness {
     pub namespace: Option<String>,
     /// The `revision` of the first response in which all instances were serving. Consumers need no newer list than
     /// that, so a busy service does not keep the caller waiting.
-    pub revision: Option<i64>,
+    pub revision: Option<Revision>,
 }
 endpoint!(GetReadiness => Readiness, GET "/v1/addresses/{address}/readiness", Query, path(address));
 
@@ -139,7 +139,7 @@ endpoint!(GetReadiness => Readiness, GET "/v1/addresses/{address}/readiness", Qu
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Readiness {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The number of instances at the address, one for each service.
     pub instances: usize,
     /// For the first ten instances that are not serving: the service and the reason, in English.

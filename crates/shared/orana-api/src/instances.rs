@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Map, Value};
 
@@ -200,7 +201,7 @@ pub struct InstanceList {
     /// The name of the service.
     pub service: String,
     /// Grows with each change of the list.
-    pub revision: i64,
+    pub revision: Revision,
     /// Whether the service has or had instances.
     pub known: bool,
     /// Only in a delta: the ids that are no longer valid. `instances` then has the new and the changed ones.
@@ -229,11 +230,11 @@ impl InstanceList {
 #[serde(untagged)]
 pub enum TopicPosition {
     /// The ID of the topic's last event.
-    Received(i64),
+    Received(Revision),
     /// The client has received this version of a config, but keeps its previous one.
     Rejected {
         /// The ID of the topic's last event.
-        revision: i64,
+        revision: Revision,
         /// The reason, which viewers can see and which must therefore contain no secret. The server keeps 300 bytes.
         rejected: String,
     },
@@ -241,7 +242,7 @@ pub enum TopicPosition {
 
 impl TopicPosition {
     /// The ID of the topic's last event.
-    pub fn revision(&self) -> i64 {
+    pub fn revision(&self) -> Revision {
         match self {
             TopicPosition::Received(revision) | TopicPosition::Rejected { revision, .. } => *revision,
         }

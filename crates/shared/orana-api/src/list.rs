@@ -1,5 +1,6 @@
 //! The fields that all lists share: search, order, page and export.
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The most rows of one page. The list of services allows a hundred times as many.
@@ -24,7 +25,7 @@ pub struct Page {
     /// The number of rows on all pages.
     pub total: usize,
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The number of this page, from 1.
     pub page: usize,
     /// The most rows of a page.

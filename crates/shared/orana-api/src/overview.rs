@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -28,7 +28,7 @@ endpoint!(GetOverview => Overview, GET "/v1/overview", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Overview {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The number of services.
     pub services: usize,
     /// The number of services that are blocked or have no provider.
@@ -300,7 +300,7 @@ endpoint!(Search => SearchResult, GET "/v1/search", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SearchResult {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The number of all matching services.
     pub services: usize,
     /// The hits.
@@ -371,7 +371,7 @@ endpoint!(GetSelfCheck => SelfCheck, GET "/v1/self-check", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SelfCheck {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The most serious one first.
     pub diagnostics: Vec<Diagnostic>,
 }

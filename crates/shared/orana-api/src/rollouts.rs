@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -98,9 +98,9 @@ impl RolloutState {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Rollout {
     /// Differs from that of the config's other rollouts.
-    pub id: i64,
+    pub id: Revision,
     /// The number of the command that last changed it.
-    pub revision: i64,
+    pub revision: Revision,
     /// The config.
     pub config: ConfigName,
     /// Where it stands.
@@ -339,7 +339,7 @@ pub struct ChangeRollout {
     /// What to do.
     pub action: RolloutAction,
     /// The request fails unless the rollout has this `id`.
-    pub id: Option<i64>,
+    pub id: Option<Revision>,
     /// From now on, the rollout advances without a health signal.
     #[serde(default)]
     pub time_only: bool,
@@ -363,7 +363,7 @@ endpoint!(ListRollouts => RolloutList, GET "/v1/rollouts", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RolloutList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// At most 1,000, without their instances. Those in progress come first, and then the newest one.
     pub rollouts: Vec<Rollout>,
 }
@@ -380,7 +380,7 @@ endpoint!(ListRolloutPolicies => RolloutPolicyList, GET "/v1/rollout-policies", 
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RolloutPolicyList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by namespace.
     pub policies: Vec<NamespaceRolloutPolicy>,
 }

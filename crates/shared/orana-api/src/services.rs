@@ -4,7 +4,7 @@
 //! are the default. A request may also name a Dubbo service as `GROUP/INTERFACE:VERSION`, or by an interface
 //! that only one service has.
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::events::EventEntry;
@@ -195,7 +195,7 @@ endpoint!(ListNamespaces => NamespaceList, GET "/v1/namespaces", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NamespaceList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by id.
     pub namespaces: Vec<Namespace>,
 }
@@ -301,7 +301,7 @@ pub struct ServiceDetails {
     #[serde(flatten)]
     pub service: Service,
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The methods of a Dubbo interface.
     pub methods: Vec<ServiceMethod>,
     /// The applications that Dubbo 3 maps the interface to.

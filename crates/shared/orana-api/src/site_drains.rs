@@ -2,7 +2,7 @@
 //!
 //! A link goes one way, so the follower asks for the running drains and reports on them: [`ReportDrains`].
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -115,7 +115,7 @@ pub struct ForgottenFollower {
     /// The name of the other site.
     pub name: String,
     /// The number of the command.
-    pub revision: i64,
+    pub revision: Revision,
 }
 
 /// For sites only: a follower says that it exists, reports on drains, and learns of new ones. If nothing is open, the
@@ -144,7 +144,7 @@ endpoint!(ReportDrains => OpenDrains, POST "/v1/site-drains", Json);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DrainReport {
     /// The `revision` of the drain.
-    pub revision: i64,
+    pub revision: Revision,
     /// Whether all its subscribers have lists without the instance.
     pub is_notified: bool,
     /// Set with `is_notified` if one of its members could not confirm that.
@@ -162,7 +162,7 @@ pub struct DrainReport {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OpenDrains {
     /// The revisions of those on which it has reported.
-    pub reported: Vec<i64>,
+    pub reported: Vec<Revision>,
     /// The others.
     pub new: Vec<OpenDrain>,
 }
@@ -172,7 +172,7 @@ pub struct OpenDrains {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OpenDrain {
     /// The number of the command that has started it.
-    pub revision: i64,
+    pub revision: Revision,
     /// The directories of its services that the follower may read; `null` for all.
     pub directories: Option<Vec<DrainedDirectory>>,
     /// Whether Eureka clients cannot have its instances, so that the follower need not wait for them.

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The paths for which the key of a link is valid.
@@ -36,7 +37,7 @@ pub struct OfferPage {
     /// The name of the site.
     pub site: String,
     /// Unless `has_more` is set, the pages up to this one contain all commands of its log up to this number.
-    pub revision: i64,
+    pub revision: Revision,
     /// For the next request. `null` if this member cannot continue at the cursor of the request: the page is empty
     /// then, and the follower must start again.
     pub cursor: Option<String>,

@@ -1,11 +1,12 @@
 //! When the clients of a service get the instances of other sites, and why they do or do not get them now.
 
-use orana_core::Timestamp;
-pub use orana_core::audit::SitePolicy;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
 use crate::sites::LinkState;
+
+pub use orana_core::audit::SitePolicy;
 
 /// Shows the policy of a service, and its instances at each site.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -47,7 +48,7 @@ endpoint!(SetSitePolicy => ServiceSites, PUT "/v1/services/{id}/sites", Json, pa
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ServiceSites {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The name of this site.
     pub site: Option<String>,
     /// The list of the service itself.
@@ -110,7 +111,7 @@ endpoint!(ListSitePolicies => SitePolicyList, GET "/v1/site-policies", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SitePolicyList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by the name of the service.
     pub policies: Vec<ServicePolicy>,
 }

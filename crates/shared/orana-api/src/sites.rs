@@ -1,6 +1,6 @@
 //! Sites: clusters that follow the instances of one another.
 
-use orana_core::{Secret, Timestamp};
+use orana_core::{Revision, Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -66,7 +66,7 @@ pub struct SiteLink {
     /// link follows, and if there are no copies.
     pub copies_end_at: Option<Timestamp>,
     /// The revision of the other site that the copies contain.
-    pub revision: Option<i64>,
+    pub revision: Option<Revision>,
     /// The applications and interfaces that have copies.
     pub service_count: usize,
     /// The copies.

@@ -1,5 +1,6 @@
 //! Where the calls of a service come from, how they spread over its instances, and what its providers call.
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -27,7 +28,7 @@ endpoint!(GetTraffic => ServiceTraffic, GET "/v1/services/{id}/traffic", Query, 
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ServiceTraffic {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Those without a provider first, then those with the most consumers.
     pub callers: Vec<CallerGroup>,
     /// The services that the applications of its providers call, the worst first; at most 50. Their `calls` are

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::Revision;
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -61,7 +62,7 @@ pub struct ImportConfigs {
     #[serde(default)]
     pub policy: ConflictPolicy,
     /// The `revision` of a dry run. Nothing is written if one of the configurations has changed since.
-    pub planned_at: Option<i64>,
+    pub planned_at: Option<Revision>,
     /// Only shows the plan.
     #[serde(default)]
     pub dry_run: bool,
@@ -93,7 +94,7 @@ pub struct CloneConfigs {
     #[serde(default)]
     pub policy: ConflictPolicy,
     /// The `revision` of a dry run. Nothing is written if one of the configurations has changed since.
-    pub planned_at: Option<i64>,
+    pub planned_at: Option<Revision>,
     /// Only shows the plan.
     #[serde(default)]
     pub dry_run: bool,
@@ -220,7 +221,7 @@ endpoint!(ExportConfigs => ExportedConfigs, POST "/v1/transfers/export", Json, d
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ExportedConfigs {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// The configurations that it has, each as `GROUP/DATA_ID`.
     pub configs: Vec<String>,
     /// The files of a directory.
@@ -252,7 +253,7 @@ endpoint!(CompareNamespaces => NamespaceComparison, GET "/v1/transfers/compare",
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NamespaceComparison {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by `state`, then by name.
     pub configs: Vec<ComparedConfig>,
 }

@@ -1,7 +1,7 @@
 //! The tree that ZooKeeper clients see. Grants and ACLs apply as for a ZooKeeper client without a password;
 //! an administrator overrides the lists. Below the role `operator`, secrets in names and data are masked.
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -57,7 +57,7 @@ endpoint!(GetNode => Node, GET "/v1/tree/node", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Node {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Its path.
     pub path: String,
     /// Its data, in the form that `encoding` names.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::de::DeserializeOwned;
 use serde::de::value::{Error as TermError, StrDeserializer};
 use serde::{Deserialize, Serialize};
@@ -102,7 +102,7 @@ display_as_name!(Side);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Written {
     /// The number of the command.
-    pub revision: i64,
+    pub revision: Revision,
 }
 
 impl TimeSpan {

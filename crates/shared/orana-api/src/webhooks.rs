@@ -1,6 +1,6 @@
 //! Webhook targets, which are told about problems, recoveries and changes. URLs and secrets are never returned.
 
-use orana_core::{Secret, Timestamp};
+use orana_core::{Revision, Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Written;
@@ -36,7 +36,7 @@ endpoint!(ListWebhooks => WebhookList, GET "/v1/webhooks", Query);
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct WebhookList {
     /// The number of the latest command that the member has applied.
-    pub revision: i64,
+    pub revision: Revision,
     /// Sorted by name.
     pub webhooks: Vec<Webhook>,
 }

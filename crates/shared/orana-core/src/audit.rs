@@ -12,6 +12,8 @@ mod truncate;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Revision;
+
 pub use self::subjects::{
     AuditedAccount, AuditedInstance, AuditedProblem, AuditedService, ConfigName, DrainId, LoginMethod, RolloutStep,
     RoutingChange, RoutingChangeKind, RuleTemplateKind, SitePolicy, UndoneChange,
@@ -85,7 +87,7 @@ pub enum AuditEvent {
     /// The server could not undo an expired temporary change.
     RevertFailed {
         /// The revision of the temporary change.
-        revision: i64,
+        revision: Revision,
     },
     /// An address or the whole site was drained.
     DrainStarted(DrainId),
@@ -210,7 +212,7 @@ pub enum AuditEvent {
     /// A member started to send a backup to a client.
     BackupStarted {
         /// The last revision that the backup contains.
-        revision: i64,
+        revision: Revision,
     },
     /// Node counters, versions or timestamps were imported.
     StatsImported {

@@ -382,7 +382,7 @@ async fn create_node(access: &ClientAccess, member: usize, path: String, timeout
             zxid,
             result: Err(reason),
         })) => {
-            history.fail(format!("{path} was created once, but {zxid} was rejected: {reason}"));
+            history.fail(format!("{path} was created once, but {zxid:#x} was rejected: {reason}"));
         }
         Some(Err(error)) if !error.is_outcome_unknown() => {
             history.reject(path);

@@ -80,7 +80,7 @@ impl History {
         self.observe(zxid.0);
         if zxid <= before {
             self.fail(format!(
-                "write {zxid} is older than {before}, which was acknowledged before"
+                "write {zxid:#x} is older than {before:#x}, which was acknowledged before"
             ));
         }
         self.newest = self.newest.max(zxid);
@@ -96,7 +96,7 @@ impl History {
         self.observe(lock.0);
         if lock < self.newest_lock {
             self.fail(format!(
-                "two connected holders: the one of {lock} is answered after the one of {}",
+                "two connected holders: the one of {lock:#x} is answered after the one of {:#x}",
                 self.newest_lock
             ));
         }
@@ -152,7 +152,7 @@ impl History {
     pub(super) fn finish_read(&mut self, state: &State, before: Zxid, reads: [usize; SHARED_NODES]) {
         if state.zxid() < before {
             self.fail(format!(
-                "a read at {} lacks write {before}, which was acknowledged before",
+                "a read at {:#x} lacks write {before:#x}, which was acknowledged before",
                 state.zxid()
             ));
         }
@@ -166,7 +166,7 @@ impl History {
         for (path, zxid) in &self.created {
             let found = state.node(path).map(|node| node.stat().czxid);
             if found != Some(*zxid) {
-                let failure = format!("member {member} has {found:?} instead of {path}, created by {zxid}");
+                let failure = format!("member {member} has {found:?} instead of {path}, created by {zxid:#x}");
                 return self.fail(failure);
             }
         }

@@ -65,7 +65,7 @@ impl WatchingClient {
             Ok(())
         } else {
             Err(format!(
-                "{before:?} at {read_at} has become {changed:?}, with the events {events:?}"
+                "{before:?} at {read_at:#x} has become {changed:?}, with the events {events:?}"
             ))
         }
     }

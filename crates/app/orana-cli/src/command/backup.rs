@@ -140,7 +140,7 @@ fn describe(header: &BackupHeader, bytes: u64) -> String {
     let BackupHeader {
         nodes, leases, zxid, ..
     } = header;
-    format!("saved {nodes} nodes and {leases} sessions up to zxid {zxid} ({bytes} bytes)")
+    format!("saved {nodes} nodes and {leases} sessions up to zxid {zxid:#x} ({bytes} bytes)")
 }
 
 /// A file beside the final one, which it replaces in one step. It is deleted if the command fails.

@@ -4,7 +4,7 @@ use axum::response::Response;
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
-use orana_core::BoxFuture;
+use orana_core::{BoxFuture, Revision};
 use orana_protocol_http::OperatorTopics;
 use orana_protocol_nacos::NacosFeatures;
 use orana_transport::ApiError;
@@ -55,7 +55,7 @@ impl OperatorTopics for RunningFeatures {
         orana_diagnostics::is_operator_topic(topic)
     }
 
-    fn stream(&self, caller: Caller, topics: &str, last_id: Option<i64>) -> Result<Response, ApiError> {
+    fn stream(&self, caller: Caller, topics: &str, last_id: Option<Revision>) -> Result<Response, ApiError> {
         self.diagnostics.stream_topics(caller, topics, last_id)
     }
 }

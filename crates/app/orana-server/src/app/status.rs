@@ -25,7 +25,7 @@ pub(super) fn read(adapters: &ConnectedAdapters) -> ServerStatus {
         },
         provisional: describe_provisional(member),
         uptime_ms: status.uptime.as_millis() as u64,
-        zxid: state_stats.zxid.to_string(),
+        zxid: format!("{:#x}", state_stats.zxid),
         index: LogStatus {
             log: status.last_log,
             applied: status.last_applied,

@@ -9,10 +9,10 @@ use futures_util::stream::FuturesUnordered;
 use orana_api::rollouts::Rollout;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{Author, ConfigId};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_member::wall_time;
-use orana_state::{AccountId, Command, CommandAction, Zxid};
+use orana_state::{AccountId, Command, CommandAction};
 use orana_transport::ApiResult;
 use tokio::time::{Instant, MissedTickBehavior};
 
@@ -59,7 +59,7 @@ impl Configs {
                     let mut due = self.unsettled_rollouts(system, &mut settled);
                     due.retain(|(id, _)| !running.contains(id));
                     // With more rollouts than rounds, each gets its turn.
-                    let offset = self.kernel.revision().unsigned_abs() as usize % due.len().max(1);
+                    let offset = self.kernel.revision().0.unsigned_abs() as usize % due.len().max(1);
                     due.rotate_left(offset);
                     for (id, changed) in due.into_iter().take(MAX_ROUNDS - running.len()) {
                         running.insert(id.clone());
@@ -79,7 +79,7 @@ impl Configs {
     }
 
     /// Empty unless this member leads. Also deletes the rollouts that ended long ago.
-    fn unsettled_rollouts(&self, system: &SystemCaller, settled: &mut BTreeSet<Zxid>) -> Vec<(ConfigId, Zxid)> {
+    fn unsettled_rollouts(&self, system: &SystemCaller, settled: &mut BTreeSet<Revision>) -> Vec<(ConfigId, Revision)> {
         if !self.kernel.members().is_in_charge() {
             return Vec::new();
         }

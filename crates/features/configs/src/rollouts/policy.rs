@@ -90,7 +90,7 @@ impl Configs {
         }
         policies.sort_by(|one, other| one.namespace.cmp(&other.namespace));
         Ok(RolloutPolicyList {
-            revision: records.revision().0,
+            revision: records.revision(),
             policies,
         })
     }

@@ -6,9 +6,9 @@ use orana_access::Caller;
 use orana_api::message;
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_catalog::{CatalogError, Config, ConfigId, FeatureRecord, Records, View};
-use orana_core::{NamespaceId, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_state::system::RecordRef;
-use orana_state::{Area, Record, RecordWrite, ServiceDirectory, Zxid};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory};
 use orana_wire::nacos::content_md5;
 use serde::{Deserialize, Serialize};
 
@@ -20,7 +20,7 @@ const ROLLBACK_NOTICE: Duration = Duration::from_hours(1);
 pub(super) struct RolloutRecord {
     pub(super) rollout: Rollout,
     /// The revision of the config when the rollout started.
-    pub(super) base: Zxid,
+    pub(super) base: Revision,
     pub(super) content_md5: String,
     /// Pays for the steps that the server takes.
     pub(super) account: String,
@@ -50,7 +50,7 @@ pub(super) struct OpenRollout {
     pub(super) config: Config,
     pub(super) record: RolloutRecord,
     /// The command that last wrote the record; 0 for a config's first rollout.
-    pub(super) changed: Zxid,
+    pub(super) changed: Revision,
 }
 
 fn record_name(id: &ConfigId) -> String {
@@ -58,7 +58,7 @@ fn record_name(id: &ConfigId) -> String {
 }
 
 /// The write that deletes a rollout, unless it has changed since `changed`.
-pub(super) fn deletion(id: &ConfigId, changed: Zxid) -> RecordWrite {
+pub(super) fn deletion(id: &ConfigId, changed: Revision) -> RecordWrite {
     RolloutRecord::delete(&[&id.namespace, &record_name(id)]).expecting(changed)
 }
 
@@ -124,7 +124,7 @@ impl OpenRollout {
     /// The rollout as clients experience it.
     pub(super) fn current(&self) -> Rollout {
         let mut rollout = self.record.rollout.clone();
-        rollout.revision = self.changed.0;
+        rollout.revision = self.changed;
         if self.is_overtaken() {
             let live = self.config.version().map(|version| content_md5(&version.content));
             (rollout.state, rollout.cause) = if live.as_ref() == Some(&self.record.content_md5) {

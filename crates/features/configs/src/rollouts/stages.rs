@@ -145,7 +145,7 @@ pub(super) fn enter_stage(
 
 #[cfg(test)]
 mod tests {
-    use orana_state::Zxid;
+    use orana_core::Revision;
 
     use super::super::decision::tests::{at, rollout};
     use super::*;
@@ -183,7 +183,7 @@ mod tests {
             }
             let listening = BTreeSet::from_iter(rollout.instances.iter().map(|one| one.host.clone()));
             let mut audience = StageAudience {
-                base: Zxid(1),
+                base: Revision(1),
                 addresses: Some(BTreeSet::new()),
             };
             for stage in 0..2 {
@@ -204,7 +204,7 @@ mod tests {
         let mut rollout = rollout(&[], &["0:failed", "0:passed", "0:passed", "0:passed"]);
         let mut listening = BTreeSet::from_iter(rollout.instances.iter().map(|one| one.host.clone()));
         let mut audience = StageAudience {
-            base: Zxid(1),
+            base: Revision(1),
             addresses: Some(BTreeSet::new()),
         };
         let hosts = |audience: &StageAudience| Vec::from_iter(audience.addresses.clone().unwrap_or_default()).join(" ");

@@ -8,14 +8,14 @@ use orana_api::configs::PutConfig;
 use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View};
-use orana_core::NamespaceId;
 use orana_core::audit::{AuditEvent, RolloutStep};
+use orana_core::{NamespaceId, Revision};
 use orana_kernel::health_endpoint::health_probe;
 use orana_kernel::lookup::may_read_details;
 use orana_kernel::masking::sees_config_secrets;
 use orana_member::wall_time;
+use orana_state::ServiceDirectory;
 use orana_state::audit::AuditNote;
-use orana_state::{ServiceDirectory, Zxid};
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::content_md5;
 
@@ -179,8 +179,8 @@ fn new_record(
         owner,
         services: find_services(view, caller, id, &policy, listeners),
         rollout: Rollout {
-            id: view.records().revision().0,
-            revision: 0,
+            id: view.records().revision(),
+            revision: Revision::ZERO,
             config: id.to_name(),
             state: RolloutState::Running,
             cause: None,
@@ -238,7 +238,7 @@ impl Configs {
         let mut open = OpenRollout {
             config,
             record,
-            changed: previous.map_or(Zxid(0), |previous| previous.changed),
+            changed: previous.map_or(Revision(0), |previous| previous.changed),
         };
         if !is_dry_run {
             let release = ConfigWrite {
@@ -250,13 +250,12 @@ impl Configs {
                     open.config
                         .overtaken
                         .as_ref()
-                        .map_or(Zxid(0), |release| release.changed),
+                        .map_or(Revision(0), |release| release.changed),
                 ),
             };
             change.revision = self
                 .write_first_stage(&view, caller, &mut open, release, &listeners)
-                .await?
-                .0;
+                .await?;
             if let Err(error) = self.discard_draft(caller, &id).await {
                 tracing::debug!(%error, "a rollout has started, but its draft could not be deleted");
             }
@@ -301,7 +300,7 @@ impl Configs {
         open: &mut OpenRollout,
         mut release: ConfigWrite,
         listeners: &StageableListeners,
-    ) -> ApiResult<Zxid> {
+    ) -> ApiResult<Revision> {
         let mut audience = StageAudience {
             base: open.record.base,
             addresses: Some(BTreeSet::new()),

@@ -5,7 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use orana_api::message;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs, ImportConfigs, SkipReason, SkippedFile, TransferFile};
 use orana_catalog::ConfigId;
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Revision};
 use orana_transport::{ApiError, ApiResult, parse_namespace, shorten};
 use orana_wire::nacos::archive::{
     self, ArchiveError, ArchiveFile, ArchiveForm, ArchivedConfig, ArchivedDataKey, FileDefect,
@@ -134,7 +134,7 @@ pub(super) fn to_input(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> ApiR
     Ok(input)
 }
 
-pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: i64) -> ApiResult<ExportedConfigs> {
+pub(super) fn export(selection: Selection, request: &ExportConfigs, revision: Revision) -> ApiResult<ExportedConfigs> {
     let mut exported = ExportedConfigs {
         revision,
         skipped: selection.skipped,

@@ -10,9 +10,8 @@ use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, NamespaceLabel, NewContent, Version, View,
     text_of,
 };
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, Revision};
 use orana_kernel::masking::{mask_content, sees_config_secrets};
-use orana_state::Zxid;
 use orana_transport::{ApiError, ApiResult};
 use orana_wire::nacos::archive::ArchivedConfig;
 
@@ -54,14 +53,14 @@ pub(super) enum IncomingContent {
         attributes: Box<AttributePatch>,
     },
     /// With all attributes of the original, and the command that has written that.
-    Copy { version: Version, changed: Zxid },
+    Copy { version: Version, changed: Revision },
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct TransferPolicy {
     pub(super) policy: ConflictPolicy,
     /// The revision of the plan that the operator has seen.
-    pub(super) planned_at: Option<i64>,
+    pub(super) planned_at: Option<Revision>,
 }
 
 pub(super) struct PlannedTransfer {
@@ -145,10 +144,10 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
     }
 }
 
-fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<i64>) -> ApiResult<()> {
+fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<Revision>) -> ApiResult<()> {
     let changed = match incoming.content {
-        IncomingContent::Copy { changed, .. } => changed.0.max(present.changed.0),
-        IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed.0,
+        IncomingContent::Copy { changed, .. } => changed.max(present.changed),
+        IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed,
     };
     if planned_at.is_none_or(|revision| changed <= revision) {
         return Ok(());

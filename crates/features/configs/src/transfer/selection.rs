@@ -4,8 +4,7 @@ use orana_access::Caller;
 use orana_api::message;
 use orana_api::transfers::{SkipReason, SkippedFile};
 use orana_catalog::{Access, ConfigId, MAX_CONFIG_BYTES, Version, View};
-use orana_core::NamespaceId;
-use orana_state::Zxid;
+use orana_core::{NamespaceId, Revision};
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
@@ -22,7 +21,7 @@ pub(super) struct SelectedConfig {
     pub(super) id: ConfigId,
     pub(super) version: Version,
     /// The command that has written it.
-    pub(super) changed: Zxid,
+    pub(super) changed: Revision,
 }
 
 /// The configuration `GROUP/DATA_ID`.

@@ -12,9 +12,10 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::site_drains::{DrainedDirectory, FollowerDrain, OpenDrain, OpenDrains, ReportDrains};
 use orana_catalog::Exception;
+use orana_core::Revision;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
 use orana_sites::AwaitedDrain;
-use orana_state::{AccountId, ServiceDirectory, Zxid};
+use orana_state::{AccountId, ServiceDirectory};
 use orana_transport::ApiResult;
 
 use super::{DrainRecord, drain_sequence};
@@ -37,7 +38,7 @@ fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
         Some(drain.visible_directories(caller).map(describe).collect())
     };
     OpenDrain {
-        revision: drain.revision.0,
+        revision: drain.revision,
         directories,
         skips_eureka: drain.skips_eureka,
     }
@@ -50,7 +51,7 @@ impl Deployments {
             return Ok(OpenDrains::default());
         };
 
-        let reported: BTreeSet<i64> = request.reports.iter().map(|report| report.revision).collect();
+        let reported: BTreeSet<Revision> = request.reports.iter().map(|report| report.revision).collect();
         let mut reports = request.reports;
         let deadline = Instant::now() + QUERY_TIMEOUT;
         loop {
@@ -58,20 +59,20 @@ impl Deployments {
             let (sequence, mut drains) = (drain_sequence(&records), DrainRecord::all(&records).drains);
             drop(records);
             drains.retain(DrainRecord::concerns_followers);
-            let running: BTreeSet<i64> = drains.iter().map(|drain| drain.revision.0).collect();
+            let running: BTreeSet<Revision> = drains.iter().map(|drain| drain.revision).collect();
             let confirmed = self
                 .sites
                 .note_reports(&follower, std::mem::take(&mut reports), &running);
-            drains.retain(|drain| !confirmed.contains(&drain.revision.0));
+            drains.retain(|drain| !confirmed.contains(&drain.revision));
             // Drains that the follower is still working on stay open.
-            drains.sort_by_key(|drain| !reported.contains(&drain.revision.0));
+            drains.sort_by_key(|drain| !reported.contains(&drain.revision));
             truncate_fairly(&mut drains, MAX_OPEN_DRAINS, |drain| {
                 Charge::one(Some(AccountId::new(&drain.by)), "")
             });
             let mut open = OpenDrains::default();
             for drain in &drains {
-                if reported.contains(&drain.revision.0) {
-                    open.reported.push(drain.revision.0);
+                if reported.contains(&drain.revision) {
+                    open.reported.push(drain.revision);
                 } else {
                     open.new.push(describe_open_drain(drain, caller));
                 }
@@ -83,7 +84,7 @@ impl Deployments {
     }
 
     /// Returns whether a drain has started after `sequence`.
-    async fn wait_for_drain(&self, caller: &Caller, sequence: Zxid, deadline: Instant) -> bool {
+    async fn wait_for_drain(&self, caller: &Caller, sequence: Revision, deadline: Instant) -> bool {
         while Instant::now() < deadline && !self.kernel.is_stopping() {
             if drain_sequence(&self.kernel.records(caller)) != sequence {
                 return true;
@@ -99,7 +100,7 @@ impl Deployments {
             return Vec::new();
         }
         let awaited = AwaitedDrain {
-            revision: drain.revision.0,
+            revision: drain.revision,
             at: drain.at,
             apply_time: drain.apply_time(),
             directories: drain.awaited_directories().cloned().collect(),

@@ -199,7 +199,7 @@ fn plan_wait(record: &mut DrainRecord, view: &UnrestrictedView, situation: &Drai
     record.extended = if starts_over {
         Some(Extension::ByLastChange)
     } else {
-        existing.extended.map(|_| Extension::AtRevision(existing.revision.0))
+        existing.extended.map(|_| Extension::AtRevision(existing.revision))
     };
 
     // A wait in progress keeps tracking the subscribers of a directory that was deleted in the meantime.
@@ -230,8 +230,10 @@ fn plan_wait(record: &mut DrainRecord, view: &UnrestrictedView, situation: &Drai
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use orana_core::Revision;
     use orana_kernel::fixture::view_of;
+
+    use super::*;
 
     fn plan(address: &str, flags: &str) -> Result<DrainRecord, DrainRejection> {
         plan_after(None, address, flags)
@@ -350,13 +352,13 @@ mod tests {
             (Some("shop"), None, LEFT, None),
             (Some("shop"), None, "", None),
             (Some("shop"), None, "/dubbo/a.D/providers", Some(ByLastChange)),
-            (Some("shop"), Some(ByLastChange), LEFT, Some(AtRevision(9))),
+            (Some("shop"), Some(ByLastChange), LEFT, Some(AtRevision(Revision(9)))),
             (None, None, "/dubbo/a.D/providers", None),
         ] {
             let existing = DrainRecord {
                 owner: owner.map(str::to_owned),
                 extended: before,
-                revision: orana_state::Zxid(9),
+                revision: Revision(9),
                 ..plan("one:1", LEFT).unwrap()
             };
             let drain = plan_after(Some(existing), "one:1", flags).unwrap();

@@ -6,9 +6,9 @@
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_member::panic_policy::Mutex;
-use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, LeaseId, Zxid};
+use orana_state::{Address, ChangeOrigin, InstanceChange, InstanceEvent, InstanceObserver, LeaseId};
 
 use super::DrainRecord;
 
@@ -22,7 +22,7 @@ const MAX_DEREGISTRATIONS: usize = 100_000;
 
 /// The command with which a client has last deregistered each address.
 #[derive(Default)]
-pub(crate) struct Deregistrations(Mutex<HashMap<Address<'static>, Zxid>>);
+pub(crate) struct Deregistrations(Mutex<HashMap<Address<'static>, Revision>>);
 
 /// A registration at the drained address.
 #[derive(Clone, Copy)]
@@ -36,8 +36,8 @@ pub(super) struct RunningProcess {
 pub(super) struct AddressObservation {
     pub(super) running: Vec<RunningProcess>,
     /// The last command that `running` reflects.
-    pub(super) revision: Zxid,
-    pub(super) last_deregistration: Option<Zxid>,
+    pub(super) revision: Revision,
+    pub(super) last_deregistration: Option<Revision>,
 }
 
 /// What the leader has seen of the process of one drain.
@@ -45,7 +45,7 @@ pub(super) struct AddressObservation {
 pub(super) struct ProcessWatch {
     /// The last time at which the address had registrations, with their revision and leases.
     seen_at: Option<Timestamp>,
-    seen_revision: Zxid,
+    seen_revision: Revision,
     seen_leases: BTreeSet<LeaseId>,
     ambiguous_since: Option<Timestamp>,
 }
@@ -63,14 +63,14 @@ impl InstanceObserver for Deregistrations {
 }
 
 impl Deregistrations {
-    pub(super) fn last_at(&self, drained: &Address<'_>) -> Option<Zxid> {
+    pub(super) fn last_at(&self, drained: &Address<'_>) -> Option<Revision> {
         let latest = self.0.lock();
         let covered = latest.iter().filter(|(address, _)| drained.covers(address));
         covered.map(|(_, zxid)| *zxid).max()
     }
 
     /// Forgets the addresses that were not drained as of the command `revision`.
-    pub(crate) fn prune(&self, drains: &[DrainRecord], revision: Zxid) {
+    pub(crate) fn prune(&self, drains: &[DrainRecord], revision: Revision) {
         let drained = Vec::from_iter(drains.iter().map(|drain| Address::parse(&drain.address)));
         self.0
             .lock()
@@ -155,8 +155,8 @@ mod tests {
         let last = looks.iter().find(|(second, running)| {
             let address = AddressObservation {
                 running: running.to_vec(),
-                revision: Zxid(*second),
-                last_deregistration: deregistered_at.filter(|at| at <= second).map(Zxid),
+                revision: Revision(*second),
+                last_deregistration: deregistered_at.filter(|at| at <= second).map(Revision),
             };
             watch.observe(&drain, &address, Timestamp::from_secs(*second)).is_some()
         });

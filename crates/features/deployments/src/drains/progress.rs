@@ -7,14 +7,16 @@ use std::time::Duration;
 use orana_access::{Caller, ProtocolKind};
 use orana_api::drains::{DrainConsumers, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
-use orana_catalog::{Exception, ListAudience, Subscriber, SubscriberReport, View, describe_protocol_kind};
-use orana_core::Timestamp;
+use orana_catalog::{
+    Exception, ListAudience, ListProgress, Subscriber, SubscriberReport, View, describe_protocol_kind,
+};
+use orana_core::{Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
-use orana_state::{Address, ServiceDirectory, State, Zxid};
+use orana_state::{Address, ServiceDirectory, State};
 use orana_transport::ApiResult;
 
 use super::DrainRecord;
@@ -33,7 +35,7 @@ const UDP_LIST_LIFETIME: Duration = Duration::from_secs(15);
 
 /// This member's observations of each drain, keyed by the zxid that created the drain.
 #[derive(Default)]
-pub(crate) struct DrainObservations(Mutex<HashMap<Zxid, DrainTimes>>);
+pub(crate) struct DrainObservations(Mutex<HashMap<Revision, DrainTimes>>);
 
 #[derive(Default)]
 pub(super) struct DrainTimes {
@@ -48,7 +50,7 @@ pub(super) struct DrainTimes {
     /// The members whose clients had yet to reconnect or poll when `notified` was set.
     awaited_members: Vec<String>,
     /// The first revision of each list that this member has seen since the drain started. It no longer has the address.
-    clean_revisions: BTreeMap<ServiceDirectory, Zxid>,
+    clean_revisions: BTreeMap<ServiceDirectory, Revision>,
     process: ProcessWatch,
 }
 
@@ -74,7 +76,7 @@ pub(super) struct DrainProgress {
 }
 
 /// The last change of each awaited directory that exists.
-pub(super) fn list_revisions(state: &State, drain: &DrainRecord) -> BTreeMap<ServiceDirectory, Zxid> {
+pub(super) fn list_revisions(state: &State, drain: &DrainRecord) -> BTreeMap<ServiceDirectory, Revision> {
     let directories = drain.awaited_directories();
     directories
         .filter_map(|directory| Some((directory.clone(), state.directory_changed(directory)?)))
@@ -88,7 +90,7 @@ fn oldest_lists(by_directory: Vec<Vec<Arc<Subscriber>>>) -> Vec<Arc<Subscriber>>
         let oldest = by_client
             .entry(subscriber.client())
             .or_insert_with(|| subscriber.clone());
-        if subscriber.revision < oldest.revision {
+        if subscriber.progress < oldest.progress {
             *oldest = subscriber;
         }
     }
@@ -102,7 +104,7 @@ impl DrainTimes {
     pub(super) fn accept_clean_lists(
         &mut self,
         drain: &DrainRecord,
-        list_revisions: BTreeMap<ServiceDirectory, Zxid>,
+        list_revisions: BTreeMap<ServiceDirectory, Revision>,
         report: &mut SubscriberReport,
     ) {
         for (directory, revision) in list_revisions {
@@ -114,9 +116,12 @@ impl DrainTimes {
             }
             let is_deleted = drain.deleted_directories.contains(directory);
             let clean = self.clean_revisions.get(directory).unwrap_or(&drain.revision);
-            for subscriber in subscribers.iter_mut().filter(|one| one.revision < drain.revision.0) {
-                if is_deleted || subscriber.revision >= clean.0 {
-                    Arc::make_mut(subscriber).revision = drain.revision.0;
+            for subscriber in subscribers
+                .iter_mut()
+                .filter(|one| !one.progress.includes(drain.revision))
+            {
+                if is_deleted || subscriber.progress.includes(*clean) {
+                    Arc::make_mut(subscriber).progress = ListProgress::Through(drain.revision);
                 }
             }
         }
@@ -131,7 +136,7 @@ impl DrainTimes {
     ) -> DrainProgress {
         let mut behind = oldest_lists(std::mem::take(&mut report.by_directory));
         let subscribers = behind.len();
-        behind.retain(|subscriber| subscriber.revision < drain.revision.0 && !has_bug(Bug::HastyDrain));
+        behind.retain(|subscriber| !subscriber.progress.includes(drain.revision) && !has_bug(Bug::HastyDrain));
         let is_open = |follower: &FollowerDrain| {
             matches!(
                 follower.state,
@@ -248,7 +253,7 @@ impl Deployments {
         let directories = Vec::from_iter(drain.awaited_directories().cloned());
         let mut report = self
             .kernel
-            .unfiltered_subscribers(Exception::DrainProgress, &directories, drain.revision.0)
+            .unfiltered_subscribers(Exception::DrainProgress, &directories, drain.revision)
             .await;
         let revisions = list_revisions(&self.kernel.unfiltered_state(Exception::DrainProgress), drain);
         let followers = self.observe_followers(drain).await;
@@ -340,7 +345,7 @@ impl Deployments {
 
     /// Observes the drains that no client asks about, and forgets those that have ended.
     pub(crate) async fn observe_drains(&self, drains: &[DrainRecord]) {
-        let is_running = |revision: &Zxid| drains.iter().any(|drain| drain.revision == *revision);
+        let is_running = |revision: &Revision| drains.iter().any(|drain| drain.revision == *revision);
         self.drains.0.lock().retain(|revision, _| is_running(revision));
         for drain in drains {
             let is_notified = self
@@ -381,7 +386,7 @@ impl Deployments {
         });
         let observation = AddressObservation {
             running: running.collect(),
-            revision: Zxid(view.revision),
+            revision: view.revision,
             last_deregistration: self.deregistrations.last_at(&address),
         };
         let mut observations = self.drains.0.lock();
@@ -398,20 +403,20 @@ mod tests {
 
     fn drain() -> DrainRecord {
         DrainRecord {
-            revision: Zxid(10),
+            revision: Revision(10),
             apply_ms: 500,
             ..DrainRecord::default()
         }
     }
 
     /// One client that has these revisions of the drained services.
-    fn report(revisions: &[i64], unresponsive_members: usize) -> SubscriberReport {
-        let subscriber = |revision: &i64| Subscriber {
+    fn report(revisions: &[Revision], unresponsive_members: usize) -> SubscriberReport {
+        let subscriber = |revision: &Revision| Subscriber {
             protocol: ProtocolKind::Nacos,
             address: ([10, 0, 0, 1], 1).into(),
             account: None,
             label: Default::default(),
-            revision: *revision,
+            progress: ListProgress::Through(*revision),
             lease: None,
             service: None,
             selector: None,
@@ -430,7 +435,7 @@ mod tests {
     fn check(steps: &[(i64, [i64; 2], usize, DrainState)]) {
         let mut times = DrainTimes::default();
         for (now, revisions, unresponsive_members, expected) in steps {
-            let report = report(revisions, *unresponsive_members);
+            let report = report(&revisions.map(Revision), *unresponsive_members);
             let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_millis(*now));
             assert_eq!((progress.state, progress.subscribers), (*expected, 1), "at {now}");
         }
@@ -464,8 +469,8 @@ mod tests {
             };
             let mut times = DrainTimes::default();
             for changed in changes {
-                let mut report = report(&[held], 0);
-                let revisions = BTreeMap::from_iter(changed.map(|revision| (directory.clone(), Zxid(revision))));
+                let mut report = report(&[Revision(held)], 0);
+                let revisions = BTreeMap::from_iter(changed.map(|revision| (directory.clone(), Revision(revision))));
                 times.accept_clean_lists(&drain, revisions, &mut report);
                 let progress = times.progress(&drain, report, Vec::new(), Timestamp::UNIX_EPOCH);
                 assert_eq!(
@@ -518,7 +523,7 @@ mod tests {
                 let revision = if second < polled { 9 } else { 10 };
                 let report = SubscriberReport {
                     members_with_udp_clients: vec!["b:7711".to_owned()],
-                    ..report(&[revision], usize::from(second < caught_up))
+                    ..report(&[Revision(revision)], usize::from(second < caught_up))
                 };
                 let progress = times.progress(&drain(), report, Vec::new(), Timestamp::from_secs(second));
                 let case = format!("poll at {polled} s, now {second} s");

@@ -7,10 +7,10 @@ use orana_access::Caller;
 use orana_access::resources::application_path;
 use orana_api::drains::Drain;
 use orana_catalog::{CorruptRecord, FeatureRecord, Records};
-use orana_core::{NamespaceId, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_state::drain::{self, DrainName};
 use orana_state::system::RecordRef;
-use orana_state::{Area, Record, RecordWrite, ServiceDirectory, Zxid};
+use orana_state::{Area, Record, RecordWrite, ServiceDirectory};
 use serde::{Deserialize, Serialize};
 
 /// Stored as JSON.
@@ -53,9 +53,9 @@ pub(crate) struct DrainRecord {
     pub(crate) apply_ms: u64,
     /// The command that started or last extended the drain. Subscribers need a list that is at least this new.
     #[serde(skip)]
-    pub(crate) revision: Zxid,
+    pub(crate) revision: Revision,
     #[serde(skip)]
-    pub(crate) changed: Zxid,
+    pub(crate) changed: Revision,
     #[serde(skip)]
     pub(crate) at: Timestamp,
 }
@@ -66,7 +66,7 @@ pub(crate) struct DrainRecord {
 pub(crate) enum Extension {
     /// The command that wrote this record, which cannot know its own revision in advance.
     ByLastChange,
-    AtRevision(i64),
+    AtRevision(Revision),
 }
 
 /// All records in the area of drains.
@@ -103,7 +103,7 @@ impl DrainRecord {
             revision: match stored.extended {
                 None => record.created,
                 Some(Extension::ByLastChange) => record.changed,
-                Some(Extension::AtRevision(revision)) => Zxid(revision),
+                Some(Extension::AtRevision(revision)) => revision,
             },
             changed: record.changed,
             at: record.changed_at,
@@ -250,7 +250,7 @@ impl DrainRecord {
             whole_site: self.whole_site.clone(),
             remote_site: self.remote_site.clone(),
             namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
-            revision: self.revision.0,
+            revision: self.revision,
             at: self.at,
             until: self.until,
             until_exit: !self.processes.is_empty(),

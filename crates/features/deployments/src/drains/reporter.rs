@@ -10,12 +10,12 @@ use orana_api::client::ApiClient;
 use orana_api::drains::{DrainConsumers, DrainState};
 use orana_api::site_drains::{DrainReport, DrainedDirectory, OpenDrains, ReportDrains};
 use orana_catalog::{LinkRecord, ServiceId, View};
-use orana_core::Backoff;
+use orana_core::{Backoff, Revision};
 use orana_kernel::SystemCaller;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::supervisor::Subtasks;
 use orana_member::wall_time;
-use orana_state::{ServiceDirectory, State, Zxid, drain};
+use orana_state::{ServiceDirectory, State, drain};
 use orana_transport::{ApiError, ApiResult, shorten};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
@@ -57,7 +57,7 @@ struct DrainReporter {
     /// The other site.
     site: String,
     /// By their revisions.
-    drains: BTreeMap<i64, FollowedDrain>,
+    drains: BTreeMap<Revision, FollowedDrain>,
     /// `None` before the first report.
     contact: Option<SiteContact>,
 }
@@ -103,7 +103,7 @@ impl FollowedDrain {
         &mut self,
         deployments: &Deployments,
         system: &SystemCaller,
-        revision: i64,
+        revision: Revision,
     ) -> ApiResult<DrainReport> {
         let mut report = DrainReport {
             revision,
@@ -121,7 +121,7 @@ impl FollowedDrain {
             return Ok(report);
         }
         let (catalog, member) = (system.catalog(), system.member());
-        let mut subscribers = catalog.subscribers(&arrived.directories, arrived.revision.0).await;
+        let mut subscribers = catalog.subscribers(&arrived.directories, arrived.revision).await;
         let revisions = member.read(|state| list_revisions(state, arrived));
         self.times.accept_clean_lists(arrived, revisions, &mut subscribers);
         let lists = arrived.directories.iter().zip(&subscribers.by_directory);
@@ -231,7 +231,7 @@ impl DrainReporter {
     }
 
     /// The copies contain the other site's log up to `remote` since the command `local`.
-    fn note_arrivals(&mut self, remote: i64, local: Zxid) {
+    fn note_arrivals(&mut self, remote: Revision, local: Revision) {
         for (_, drain) in self.drains.range_mut(..=remote) {
             if drain.arrived.is_some() {
                 continue;

@@ -11,7 +11,7 @@ use orana_kernel::lookup::parse_address;
 use orana_kernel::record_change;
 use orana_state::audit::AuditedChange;
 use orana_state::drain::{self, DrainName, DrainScope};
-use orana_state::{Address, RecordWrite, ServiceDirectory, Zxid};
+use orana_state::{Address, RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
 use super::DrainRecord;
@@ -129,7 +129,7 @@ impl DrainTarget {
         AuditedChange {
             drain_scope: DrainScope {
                 directories,
-                searched: Some(Zxid(view.revision)),
+                searched: Some(view.revision),
             },
             ..record_change(records)
         }

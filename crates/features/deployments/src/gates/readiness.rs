@@ -81,7 +81,9 @@ impl Deployments {
             return Ok(readiness);
         }
 
-        let needed = request.revision.unwrap_or(i64::MAX).min(view.revision);
+        let needed = request
+            .revision
+            .map_or(view.revision, |wanted| wanted.min(view.revision));
         let services = Vec::from_iter(found.iter().map(|(service, _)| service.as_ref()));
         let report = self.kernel.subscribers(services, needed).await;
         let mut is_notified = BTreeMap::new();
@@ -93,7 +95,7 @@ impl Deployments {
                     continue;
                 }
                 *is_notified.entry(subscriber.client()).or_insert(true) &=
-                    subscriber.revision >= needed.min(service.revision);
+                    subscriber.progress.includes(needed.min(service.revision));
                 apply_time = apply_time.max(if is_dubbo {
                     self.apply_times.dubbo
                 } else {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
-use orana_catalog::{ConfigId, Records, Service, ServiceId, SubscriptionTarget, View};
+use orana_catalog::{ConfigId, ListProgress, Records, Service, ServiceId, SubscriptionTarget, View};
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, percent};
+use orana_core::{Category, Revision, ServiceKey, percent};
 use orana_kernel::masking::sees_config_secrets;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, is_registration_node, path};
@@ -23,8 +23,8 @@ use crate::tree::permissions;
 pub(super) struct ResolvedSubject {
     /// With the state of a client that has the present version.
     pub(super) row: ClientUse,
-    /// A client with an older revision is behind.
-    pub(super) revision: i64,
+    /// A client whose list is less recent is behind.
+    pub(super) progress: ListProgress,
     /// The path, if it is a watch of a ZooKeeper client.
     pub(super) node: Option<Arc<str>>,
     /// `None` if the subject does not tell what the client wants, or if it is normal to get nothing.
@@ -72,7 +72,7 @@ impl NameLookup {
 pub(super) struct SubjectResolver<'s> {
     view: &'s View,
     pub(super) caller: &'s Caller,
-    settled_revision: Option<i64>,
+    settled_revision: Option<Revision>,
     /// Clients choose how many filters there are, so the instances of a service are decoded only once.
     clusters: RefCell<BTreeMap<ServiceId, ServingClusters>>,
 }
@@ -140,10 +140,10 @@ fn lists_instances(path: &str) -> bool {
 }
 
 impl ResolvedSubject {
-    fn new(row: ClientUse, revision: i64) -> ResolvedSubject {
+    fn new(row: ClientUse, progress: ListProgress) -> ResolvedSubject {
         ResolvedSubject {
             row,
-            revision,
+            progress,
             node: None,
             lookup: None,
             is_settled: false,
@@ -153,7 +153,7 @@ impl ResolvedSubject {
 }
 
 impl<'s> SubjectResolver<'s> {
-    pub(super) fn new(view: &'s View, caller: &'s Caller, settled_revision: Option<i64>) -> SubjectResolver<'s> {
+    pub(super) fn new(view: &'s View, caller: &'s Caller, settled_revision: Option<Revision>) -> SubjectResolver<'s> {
         SubjectResolver {
             view,
             caller,
@@ -174,7 +174,7 @@ impl<'s> SubjectResolver<'s> {
             SubscriptionTarget::AllApplications if !self.caller.reads_everywhere() => Vec::new(),
             SubscriptionTarget::AllApplications => {
                 let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
-                vec![ResolvedSubject::new(row, 0)]
+                vec![ResolvedSubject::new(row, ListProgress::Through(Revision::ZERO))]
             }
             SubscriptionTarget::Node(path) => {
                 let mut resolved = self.node(path);
@@ -210,7 +210,7 @@ impl<'s> SubjectResolver<'s> {
             };
             return vec![ResolvedSubject {
                 lookup: lookup(&id, 0),
-                ..ResolvedSubject::new(row, 0)
+                ..ResolvedSubject::new(row, ListProgress::Through(Revision::ZERO))
             }];
         }
         let resolved = subscribed.into_iter().map(|service| {
@@ -230,7 +230,7 @@ impl<'s> SubjectResolver<'s> {
             ResolvedSubject {
                 lookup: lookup(&service.id, service.provider_count()),
                 is_settled: Some(service.revision) <= self.settled_revision,
-                ..ResolvedSubject::new(row, service.revision)
+                ..ResolvedSubject::new(row, ListProgress::Through(service.revision))
             }
         });
         resolved.collect()
@@ -259,7 +259,7 @@ impl<'s> SubjectResolver<'s> {
                 .iter()
                 .map(|release| release.changed)
                 .chain([config.changed]);
-            is_settled = changes.max().map(|zxid| zxid.0) <= self.settled_revision;
+            is_settled = changes.max() <= self.settled_revision;
             // During a canary release, listeners hold different versions.
             if config.canary.is_empty() {
                 row.version = self.view.latest_version(id);
@@ -270,7 +270,7 @@ impl<'s> SubjectResolver<'s> {
             is_settled,
             shows_secrets: sees_config_secrets(self.caller, id),
             // Protocol adapters name a revision only for a listener that is behind.
-            ..ResolvedSubject::new(row, i64::MAX)
+            ..ResolvedSubject::new(row, ListProgress::Current)
         })
     }
 
@@ -290,7 +290,7 @@ impl<'s> SubjectResolver<'s> {
                     .then_some(UseState::Missing),
                 ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
             };
-            ResolvedSubject::new(row, 0)
+            ResolvedSubject::new(row, ListProgress::Through(Revision::ZERO))
         }))
     }
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::diagnosis::NearMatch;
 use orana_catalog::{ClientScope, Instance, Namespace, Records, ServiceId, View};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_kernel::reuse::reuse_time;
@@ -63,10 +63,10 @@ struct SharedSurvey {
 
 /// Remembers the revisions of the last minute, because a list knows the revision of its last change but not the time.
 #[derive(Default)]
-pub(crate) struct RevisionClock(Mutex<VecDeque<(Instant, i64)>>);
+pub(crate) struct RevisionClock(Mutex<VecDeque<(Instant, Revision)>>);
 
 impl RevisionClock {
-    pub(crate) fn record(&self, revision: i64, now: Instant) {
+    pub(crate) fn record(&self, revision: Revision, now: Instant) {
         let mut samples = self.0.lock();
         samples.push_back((now, revision));
         while samples.get(1).is_some_and(|(at, _)| *at + STALE_AFTER <= now) {
@@ -75,7 +75,7 @@ impl RevisionClock {
     }
 
     /// The latest revision that is older than [`STALE_AFTER`].
-    pub(super) fn settled(&self, now: Instant) -> Option<i64> {
+    pub(super) fn settled(&self, now: Instant) -> Option<Revision> {
         let oldest = self.0.lock().front().copied();
         oldest
             .filter(|(at, _)| *at + STALE_AFTER <= now)
@@ -248,8 +248,7 @@ impl Diagnostics {
     pub(crate) async fn run_revision_clock(self: Arc<Self>, system: SystemCaller) {
         loop {
             tokio::time::sleep(CLOCK_INTERVAL).await;
-            self.revision_clock
-                .record(system.records().revision().0, Instant::now());
+            self.revision_clock.record(system.records().revision(), Instant::now());
         }
     }
 
@@ -337,8 +336,8 @@ mod tests {
         let (clock, start) = (RevisionClock::default(), Instant::now());
         for (second, expected) in [(0, None), (30, None), (60, Some(0)), (89, Some(0)), (95, Some(30))] {
             let now = start + Duration::from_secs(second);
-            clock.record(second as i64, now);
-            assert_eq!(clock.settled(now), expected, "{second}");
+            clock.record(Revision(second as i64), now);
+            assert_eq!(clock.settled(now), expected.map(Revision), "{second}");
         }
     }
 }

@@ -13,10 +13,10 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::Protocol;
 use orana_api::clients::{Client, ClientKind, ClientUse, UseKind, UseState};
 use orana_catalog::{
-    ClientLabel, ClientReport, DeliveryReceipt, Instance, MemberClients, Registration, Service, ServiceId, View,
-    describe_protocol_kind,
+    ClientLabel, ClientReport, DeliveryReceipt, Instance, ListProgress, MemberClients, Registration, Service,
+    ServiceId, View, describe_protocol_kind,
 };
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::lookup::may_read_details;
 use orana_kernel::masking::mask_reason;
 use orana_kernel::search_words::SearchWords;
@@ -174,7 +174,7 @@ impl ClientTable {
     /// A client that lacks a change up to `settled_revision` is stale.
     pub(super) fn new(
         responses: Vec<MemberClients>,
-        settled_revision: Option<i64>,
+        settled_revision: Option<Revision>,
         view: &View,
         caller: &Caller,
     ) -> ClientTable {
@@ -292,11 +292,15 @@ impl TableBuilder {
                     .iter()
                     .find(|(subject, _)| *subject == entry.subject);
                 let resolved = subjects.get(entry.subject).into_iter().flatten();
-                client.subscriptions.extend(resolved.map(|subject| ClientSubscription {
-                    is_behind: entry.revision.is_some_and(|revision| revision < subject.revision),
-                    receipt: entry.receipt,
-                    rejection: rejected.map(|(_, reason)| mask_reason(reason, subject.shows_secrets)),
-                    subject: subject.clone(),
+                client.subscriptions.extend(resolved.map(|subject| {
+                    ClientSubscription {
+                        is_behind: entry
+                            .revision
+                            .is_some_and(|revision| ListProgress::Through(revision) < subject.progress),
+                        receipt: entry.receipt,
+                        rejection: rejected.map(|(_, reason)| mask_reason(reason, subject.shows_secrets)),
+                        subject: subject.clone(),
+                    }
                 }));
             }
             client.remove_repeated_subscriptions();

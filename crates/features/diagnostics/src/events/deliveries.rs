@@ -11,12 +11,13 @@ use std::time::{Duration, Instant};
 
 use orana_api::timeline::Delivery;
 use orana_catalog::{ClientLabel, Config, ConfigId, ConfigListener, ServiceId};
+use orana_core::Revision;
 use orana_kernel::events::{DeliveryRecord, service_id};
 use orana_kernel::fair_share::{Charge, QueueShares, take_turns, truncate_fairly};
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
-use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory, Zxid};
+use orana_state::{AccountId, ChangeOrigin, InstanceChange, InstanceObserver, ServiceDirectory};
 
 /// How often the tracker looks for changes that are due for a sample.
 const ROUND_INTERVAL: Duration = Duration::from_millis(50);
@@ -52,7 +53,7 @@ enum ChangedSubject {
 }
 
 struct TrackedChange {
-    revision: i64,
+    revision: Revision,
     account: Option<AccountId>,
     subject: ChangedSubject,
     started_at: Instant,
@@ -107,14 +108,14 @@ impl Progress {
 /// Whether the change at `revision` wrote the release that this listener gets. A canary keeps its content through a regular
 /// publish, and the other listeners keep theirs through a canary release. Nobody counts for a stopped canary release,
 /// because its audience is no longer known.
-fn is_affected(config: &Config, listener: &ConfigListener, revision: i64) -> bool {
+fn is_affected(config: &Config, listener: &ConfigListener, revision: Revision) -> bool {
     let audience = listener
         .client
         .as_ref()
         .and_then(|client| config.release_for(client)?.audience);
     match audience.and_then(|audience| config.canary_like(audience)) {
-        Some(canary) => canary.changed.0 >= revision,
-        None => config.changed.0 >= revision || (config.current.is_none() && config.canary.is_empty()),
+        Some(canary) => canary.changed >= revision,
+        None => config.changed >= revision || (config.current.is_none() && config.canary.is_empty()),
     }
 }
 
@@ -135,7 +136,7 @@ impl TrackedChange {
                     .map(|one| &one.subscriber)
                     .filter(|one| one.subscribes_to(id));
                 subscribers
-                    .filter_map(|one| Receiver::new(one.revision >= self.revision, &one.label, one.address))
+                    .filter_map(|one| Receiver::new(one.progress.includes(self.revision), &one.label, one.address))
                     .collect()
             }
             ChangedSubject::Config(id) => {
@@ -198,7 +199,7 @@ impl InstanceObserver for DeliveryTracker {
         }
     }
 
-    fn path_changed(&self, path: &str, revision: Zxid, account: Option<AccountId>) {
+    fn path_changed(&self, path: &str, revision: Revision, account: Option<AccountId>) {
         self.track(revision, account, || {
             ConfigId::of_change(path).map(ChangedSubject::Config)
         });
@@ -207,17 +208,17 @@ impl InstanceObserver for DeliveryTracker {
 
 impl DeliveryTracker {
     /// Called while the state is locked. Under load, it returns before `subject` allocates anything.
-    fn track(&self, revision: Zxid, account: Option<AccountId>, subject: impl FnOnce() -> Option<ChangedSubject>) {
+    fn track(&self, revision: Revision, account: Option<AccountId>, subject: impl FnOnce() -> Option<ChangedSubject>) {
         let (changes, shares) = &mut *self.new_changes.lock();
         let Some(subject) = shares.has_room(account, MAX_NEW_CHANGES).then(subject).flatten() else {
             return;
         };
-        let mut of_command = changes.iter().rev().take_while(|change| change.revision == revision.0);
+        let mut of_command = changes.iter().rev().take_while(|change| change.revision == revision);
         if !of_command.any(|change| change.subject == subject) {
             let now = Instant::now();
             shares.add(account, 1);
             changes.push(TrackedChange {
-                revision: revision.0,
+                revision,
                 account,
                 subject,
                 started_at: now,
@@ -294,11 +295,11 @@ mod tests {
         let deliveries = DeliveryTracker::default();
         for revision in 1..=1_000 {
             let account = AccountId::new(if revision == 1_000 { "ann" } else { "eve" });
-            deliveries.path_changed("/dubbo/config/G/pay", Zxid(revision), Some(account));
+            deliveries.path_changed("/dubbo/config/G/pay", Revision(revision), Some(account));
         }
         let (tracked, _) = &*deliveries.new_changes.lock();
         assert!(tracked.len() < 1_000);
-        assert_eq!(tracked.last().map(|change| change.revision), Some(1_000));
+        assert_eq!(tracked.last().map(|change| change.revision), Some(Revision(1_000)));
     }
 
     #[test]

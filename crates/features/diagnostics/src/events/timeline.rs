@@ -11,6 +11,7 @@ use orana_api::problems::ProblemSeverity;
 use orana_api::timeline::{Delivery, EventType, GetTimeline, MemberEvent, MemberEventKind, Timeline, TimelineEvent};
 use orana_catalog::{Records, configs_of};
 use orana_configs::{AuditSearch, describe_change_row};
+use orana_core::Revision;
 use orana_core::audit::{AuditCategory, AuditEvent};
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::{DeliveryRecord, EventQuery};
@@ -133,7 +134,7 @@ fn of_member(event: MemberEvent) -> TimelineEvent {
     }
 }
 
-fn revision_of(event: &TimelineEvent) -> Option<i64> {
+fn revision_of(event: &TimelineEvent) -> Option<Revision> {
     let of_instance = event.instance.as_ref().filter(|entry| entry.side == Side::Provider);
     let of_change = event.change.as_ref().map(|change| change.revision);
     of_instance.map(|entry| entry.revision).or(of_change)
@@ -142,7 +143,7 @@ fn revision_of(event: &TimelineEvent) -> Option<i64> {
 /// One command can change many services. The event of an instance gets the delivery of its own service, and a change the
 /// sum of all.
 fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
-    let mut by_revision: BTreeMap<i64, Vec<&DeliveryRecord>> = BTreeMap::new();
+    let mut by_revision: BTreeMap<Revision, Vec<&DeliveryRecord>> = BTreeMap::new();
     for record in records {
         by_revision.entry(record.revision).or_default().push(record);
     }

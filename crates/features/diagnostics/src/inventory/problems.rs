@@ -541,6 +541,7 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 #[cfg(test)]
 mod tests {
 
+    use orana_core::Revision;
     use orana_kernel::fixture::view_of;
     use orana_traffic::RuleEvaluation;
 
@@ -548,7 +549,7 @@ mod tests {
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {
-            revision: 1,
+            revision: Revision(1),
             at: Timestamp::from_millis(1),
             event,
             origin: EventOrigin::Cluster,

@@ -100,7 +100,7 @@ pub(super) fn describe_consumer(service: &Service, consumer: orana_catalog::Cons
         .map(|subscriber| subscriber.label.clone())
         .unwrap_or_default();
     let list = consumer.subscriber.map(|subscriber| {
-        if subscriber.revision >= service.revision {
+        if subscriber.progress.includes(service.revision) {
             ListState::Current
         } else {
             ListState::Behind

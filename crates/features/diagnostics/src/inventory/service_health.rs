@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Subscriber, View};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
@@ -289,7 +289,7 @@ impl Diagnostics {
         let directories = Vec::from_iter(by_directory.keys().map(|directory| (*directory).clone()));
         let report = self
             .kernel
-            .subscribers(Vec::from_iter(by_directory.into_values()), 0)
+            .subscribers(Vec::from_iter(by_directory.into_values()), Revision::ZERO)
             .await;
         let deadline = Instant::now() + DRY_RUN_TIME;
         let mut evaluated = Vec::with_capacity(services.len());

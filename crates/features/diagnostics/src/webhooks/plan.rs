@@ -7,7 +7,7 @@ use orana_api::MessageCode;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
 use orana_catalog::{FeatureRecord, Records};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_state::{AccountId, Area, Record};
 use orana_transport::shorten;
@@ -31,7 +31,7 @@ pub(super) struct WebhookProgress {
     /// The problems that it knows to be open, by ID.
     announced: BTreeMap<String, Announcement>,
     /// It knows the changes up to this revision.
-    pub(super) revision: i64,
+    pub(super) revision: Revision,
     /// The number of messages that it has accepted.
     pub(super) sequence: u64,
 }
@@ -196,7 +196,7 @@ impl ProblemHistory {
 }
 
 impl WebhookProgress {
-    pub(super) fn starting_after(revision: i64) -> WebhookProgress {
+    pub(super) fn starting_after(revision: Revision) -> WebhookProgress {
         WebhookProgress {
             announced: BTreeMap::new(),
             revision,
@@ -305,7 +305,7 @@ mod tests {
             (&["A", "A", "A"], &[]),
             (&["a", "a", "A", "A", "A", ""], &["1 Problem a", "5 Recovery a"]),
         ] {
-            let told = notify(&mut WebhookProgress::starting_after(0), rounds, &[]);
+            let told = notify(&mut WebhookProgress::starting_after(Revision::ZERO), rounds, &[]);
             assert_eq!(told, expected, "{rounds:?}");
         }
     }
@@ -313,10 +313,10 @@ mod tests {
     #[test]
     fn a_client_that_reconnects_has_not_recovered() {
         let rounds = [&["nsx"; 2][..], &[""; 36]].concat();
-        let told = notify(&mut WebhookProgress::starting_after(0), &rounds, &[]);
+        let told = notify(&mut WebhookProgress::starting_after(Revision::ZERO), &rounds, &[]);
         assert_eq!(told[3..], ["13 Recovery n", "37 Recovery s", "37 Recovery x"]);
 
-        let mut progress = WebhookProgress::starting_after(0);
+        let mut progress = WebhookProgress::starting_after(Revision::ZERO);
         notify(&mut progress, &["sx"; 2], &[]);
         let by_next_leader = notify(&mut progress, &[""; 36], &[]);
         assert_eq!(by_next_leader, ["35 Recovery s", "35 Recovery x"]);
@@ -336,7 +336,7 @@ mod tests {
             (1, Some("dev0"), Some("ann")),
             (600, Some("prod"), Some("ann")),
         ] {
-            let mut progress = WebhookProgress::starting_after(0);
+            let mut progress = WebhookProgress::starting_after(Revision::ZERO);
             let mut history = ProblemHistory::default();
             let mut tell = |open: &[OpenProblem]| {
                 let rounds = (0..20).flat_map(|_| {
@@ -360,7 +360,7 @@ mod tests {
     #[test]
     fn a_target_with_namespaces_hears_only_of_those() {
         let told = notify(
-            &mut WebhookProgress::starting_after(0),
+            &mut WebhookProgress::starting_after(Revision::ZERO),
             &["ab", "ab"],
             &["b".to_owned()],
         );
@@ -401,7 +401,7 @@ mod tests {
 
     #[test]
     fn a_new_leader_repeats_nothing_and_waits_before_it_reports_a_recovery() {
-        let mut progress = WebhookProgress::starting_after(0);
+        let mut progress = WebhookProgress::starting_after(Revision::ZERO);
         notify(&mut progress, &["ab", "ab"], &[]);
         assert_eq!(notify(&mut progress, &["a"; 12], &[]), ["11 Recovery b"]);
     }

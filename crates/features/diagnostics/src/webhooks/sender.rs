@@ -11,12 +11,13 @@ use orana_api::ProblemCode;
 use orana_api::client::{ConnectionMode, HttpClient, HttpSettings};
 use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
+use orana_core::Revision;
 use orana_kernel::audit::{is_routine, namespaces_of};
 use orana_kernel::{Blocking, SystemCaller, record_change};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::drain::WHOLE_SITE;
-use orana_state::{CommandAction, Record, Zxid};
+use orana_state::{CommandAction, Record};
 use orana_tls::{TlsClient, TlsClientFiles};
 use orana_transport::{ApiError, ApiResult, shorten};
 use tokio::time::MissedTickBehavior;
@@ -40,7 +41,7 @@ const MAX_SCANNED_ENTRIES: usize = 1_000;
 #[derive(Clone, Copy, Default)]
 struct Schedule {
     /// The audit log has nothing new for the target up to this revision.
-    scanned: i64,
+    scanned: Revision,
     failures: u32,
     retry_at: Option<Instant>,
 }
@@ -51,7 +52,7 @@ struct PlannedMessage {
     message: OutgoingMessage,
     progress: WebhookProgress,
     /// The stored progress that the plan starts from.
-    previous: (WebhookProgress, Zxid),
+    previous: (WebhookProgress, Revision),
 }
 
 fn retry_delay(failures: u32) -> Duration {
@@ -64,7 +65,7 @@ fn concerned_namespaces(entry: &AuditEntry, system: &SystemCaller, wanted: &[Str
         None => namespaces_of(entry).into_iter().map(str::to_owned).collect(),
         Some(drain) if drain.address == WHOLE_SITE => wanted.to_vec(),
         Some(drain) => {
-            let drained = system.drained_namespaces(&drain.address, entry.zxid.0).into_iter();
+            let drained = system.drained_namespaces(&drain.address, entry.zxid).into_iter();
             drained
                 .filter(|name| wanted.is_empty() || wanted.contains(name))
                 .collect()
@@ -80,11 +81,9 @@ fn take_changes(
     budget: &mut MessageBudget,
 ) -> Vec<Notification> {
     let mut changes = Vec::new();
-    let (entries, _) = system
-        .records()
-        .audit_log_after(Zxid(progress.revision), MAX_SCANNED_ENTRIES);
+    let (entries, _) = system.records().audit_log_after(progress.revision, MAX_SCANNED_ENTRIES);
     for entry in entries {
-        let previous = std::mem::replace(&mut progress.revision, entry.zxid.0);
+        let previous = std::mem::replace(&mut progress.revision, entry.zxid);
         if type_of_change(&entry).is_none() || is_routine(&entry) {
             continue;
         }
@@ -98,7 +97,7 @@ fn take_changes(
         let author = author.map_or("Orana", String::as_str);
         let change = Notification {
             kind: NotificationKind::Change,
-            id: entry.zxid.0.to_string(),
+            id: entry.zxid.to_string(),
             severity: ProblemSeverity::Info,
             namespaces: concerned_namespaces(&entry, system, namespaces),
             summary: shorten(&format!("{} {subject}, by {author}", event.action())),
@@ -120,7 +119,7 @@ fn plan_message(
     system: &SystemCaller,
     name: &str,
     history: &ProblemHistory,
-    scanned: i64,
+    scanned: Revision,
 ) -> ApiResult<PlannedMessage> {
     let records = system.records();
     let target = WebhookTarget::read(&records, name)?;
@@ -138,7 +137,7 @@ fn plan_message(
     let mut identity = vec![
         name.to_owned(),
         stored.value.sequence.to_string(),
-        stored.created.0.to_string(),
+        stored.created.to_string(),
     ];
     identity.extend(notifications.iter().map(|one| format!("{:?} {}", one.kind, one.id)));
     progress.sequence += 1;
@@ -261,8 +260,8 @@ impl Diagnostics {
         system: &SystemCaller,
         name: &str,
         history: Arc<ProblemHistory>,
-        scanned: i64,
-    ) -> ApiResult<i64> {
+        scanned: Revision,
+    ) -> ApiResult<Revision> {
         let (planner, owned_name) = (system.clone(), name.to_owned());
         let plan = move |_: &Diagnostics| plan_message(&planner, &owned_name, &history, scanned);
         let planned = self.blocking(plan).await?;

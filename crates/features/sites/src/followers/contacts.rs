@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use orana_api::site_drains::{DrainReport, FollowerDrain, FollowerDrainState};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::{MemberQuery, QueryEncoding};
@@ -29,7 +29,7 @@ pub(crate) struct FollowerContacts(Mutex<HashMap<String, FollowerContact>>);
 struct FollowerContact {
     last_contact_at: Timestamp,
     /// By the revision of the drain.
-    reports: HashMap<i64, DrainReport>,
+    reports: HashMap<Revision, DrainReport>,
 }
 
 /// What one member has heard from one follower.
@@ -43,7 +43,7 @@ pub(crate) struct HeardFollower {
 
 /// Asks a member which followers it has heard from, with their reports on the drain that has this revision.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct FollowersQuery(pub(crate) Option<i64>);
+pub(crate) struct FollowersQuery(pub(crate) Option<Revision>);
 
 impl MemberQuery for FollowersQuery {
     const NAME: &'static str = "site-followers";
@@ -80,9 +80,9 @@ impl FollowerContacts {
         &self,
         follower: &FollowerRecord,
         reports: Vec<DrainReport>,
-        running: &BTreeSet<i64>,
+        running: &BTreeSet<Revision>,
         now: Timestamp,
-    ) -> BTreeSet<i64> {
+    ) -> BTreeSet<Revision> {
         let mut contacts = self.0.lock();
         let contact = contacts.entry(follower.id()).or_default();
         contact.last_contact_at = now;
@@ -96,7 +96,7 @@ impl FollowerContacts {
     }
 
     /// Each follower, with its report on the drain with this revision.
-    pub(crate) fn heard(&self, drain: Option<i64>, now: Timestamp) -> Vec<HeardFollower> {
+    pub(crate) fn heard(&self, drain: Option<Revision>, now: Timestamp) -> Vec<HeardFollower> {
         let describe = |(id, contact): (&String, &FollowerContact)| HeardFollower {
             id: id.clone(),
             silent_ms: (now - contact.last_contact_at).as_millis() as u64,
@@ -156,7 +156,7 @@ mod tests {
 
     use super::*;
 
-    const DRAIN: i64 = 10;
+    const DRAIN: Revision = Revision(10);
 
     fn west(account: &str) -> FollowerRecord {
         FollowerRecord {
@@ -168,7 +168,7 @@ mod tests {
         }
     }
 
-    fn report(revision: i64, is_notified: bool) -> DrainReport {
+    fn report(revision: Revision, is_notified: bool) -> DrainReport {
         DrainReport {
             is_unverified: false,
             revision,
@@ -214,7 +214,7 @@ mod tests {
         large.without_provider = vec!["\x1b".repeat(10_000); 100];
         let confirmed = contacts.note(
             &west(""),
-            vec![large, report(DRAIN + 1, true)],
+            vec![large, report(DRAIN.next(), true)],
             &[DRAIN].into(),
             Timestamp::UNIX_EPOCH,
         );

@@ -43,7 +43,7 @@ pub(crate) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
         });
         for clause in &mut open {
             clause.at = Some(entry.at);
-            clause.change = entry.audit.as_ref().map(|audit| audit.zxid.0.to_string());
+            clause.change = entry.audit.as_ref().map(|audit| audit.zxid.to_string());
             clause.by = entry.audit.as_ref().and_then(|audit| unless_empty(&audit.user));
         }
         // The content of such a clause is not known, so it counts as written by the latest change.

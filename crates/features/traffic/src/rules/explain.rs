@@ -13,7 +13,7 @@ use orana_api::explain::{
 use orana_api::message;
 use orana_catalog::{Access, ConfigId, Instance, View};
 use orana_core::registry::empty_parameter_note;
-use orana_core::{Address, NamespaceId};
+use orana_core::{Address, NamespaceId, Revision};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::{mask_url, sees_service_secrets};
@@ -110,7 +110,7 @@ struct ExplainedCall {
     consumer: String,
     method: String,
     providers: usize,
-    revision: i64,
+    revision: Revision,
 }
 
 fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClauses<'_>) -> CallExplanation {

@@ -9,7 +9,7 @@ use orana_api::rules::RuleClause;
 use orana_catalog::{
     Config, ConfigId, CorruptRecord, Exception, Health, Listing, Service, ServiceKind, StartPhase, View, text_of,
 };
-use orana_core::{NamespaceId, ServiceUrl, Timestamp};
+use orana_core::{NamespaceId, Revision, ServiceUrl, Timestamp};
 use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
@@ -61,12 +61,12 @@ pub struct StoredRule {
     pub state_of_text: OnceLock<RuleState>,
     /// Likewise, the result of [`only_tunes_calls`].
     only_tunes_calls: OnceLock<bool>,
-    changed: i64,
+    changed: Revision,
 }
 
 /// The last changes of the rules of a service. They differ after any change, creation or deletion.
 #[derive(PartialEq, Eq)]
-pub struct RuleRevisions(Vec<i64>);
+pub struct RuleRevisions(Vec<Revision>);
 
 /// The application or the service in the key of a rule, and the kind of the rule.
 pub fn rule_subject_of(key: &str) -> (&str, &str) {
@@ -114,13 +114,13 @@ impl RuleDocuments {
             let text = text_of(config.version());
             let known = previous.rules.get(&id.namespace).and_then(|rules| rules.get(&key));
             let rule = match known {
-                Some(known) if known.changed == config.changed.0 && *known.text == *text => known.clone(),
+                Some(known) if known.changed == config.changed && *known.text == *text => known.clone(),
                 _ => Arc::new(StoredRule {
                     id: id.clone(),
                     text: text.into(),
                     state_of_text: OnceLock::new(),
                     only_tunes_calls: OnceLock::new(),
-                    changed: config.changed.0,
+                    changed: config.changed,
                 }),
             };
             documents.subjects.insert(rule_subject_of(&key).0.to_owned());
@@ -233,7 +233,7 @@ impl RuleIndex {
         }
         let documents = self.rules_for(service, service.provided_by.union(&service.called_by));
         let of_urls = self.rule_listings(service).map(|listing| listing.revision);
-        let revisions: Vec<i64> = documents.iter().map(|rule| rule.changed).chain(of_urls).collect();
+        let revisions: Vec<Revision> = documents.iter().map(|rule| rule.changed).chain(of_urls).collect();
         (!revisions.is_empty()).then_some(RuleRevisions(revisions))
     }
 
@@ -312,7 +312,7 @@ impl Traffic {
     /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
     pub async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
         let routed = book.routed(service, wall_time())?;
-        let report = self.kernel.subscribers([service], 0).await;
+        let report = self.kernel.subscribers([service], Revision::ZERO).await;
         let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
         Some(routed.with_consumers(&unresponsive_consumers(service, subscribers)))
     }

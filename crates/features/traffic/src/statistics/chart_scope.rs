@@ -74,9 +74,8 @@ impl ChartScope {
 
 #[cfg(test)]
 mod tests {
-    use orana_core::Timestamp;
     use orana_core::audit::{AuditEvent, DrainId};
-    use orana_state::Zxid;
+    use orana_core::{Revision, Timestamp};
     use orana_state::audit::AuditNote;
 
     use super::*;
@@ -92,7 +91,7 @@ mod tests {
 
     fn entry(event: AuditEvent) -> AuditEntry {
         AuditEntry {
-            zxid: Zxid(1),
+            zxid: Revision(1),
             at: Timestamp::UNIX_EPOCH,
             user: String::new(),
             namespace: String::new(),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Catalog, Service};
-use orana_core::ServiceUrl;
+use orana_core::{Revision, ServiceUrl};
 use orana_member::panic_policy::Mutex;
 use orana_state::Address;
 
@@ -19,7 +19,7 @@ pub(super) struct ReportNamespaces(Mutex<Option<Arc<ServiceIndex>>>);
 
 struct ServiceIndex {
     built_at: Instant,
-    revision: i64,
+    revision: Revision,
     /// By `INTERFACE:VERSION:GROUP`.
     services: HashMap<String, Vec<Arc<Service>>>,
 }

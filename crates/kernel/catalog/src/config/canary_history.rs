@@ -5,10 +5,10 @@ use std::cmp::Reverse;
 
 use orana_access::Caller;
 use orana_api::configs::CanaryEventKind;
-use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_core::{Revision, Timestamp};
 use orana_state::audit::AuditHeader;
-use orana_state::{Record, State, Zxid};
+use orana_state::{Record, State};
 
 use super::history::decode;
 use super::stored::{BY_ADDRESS, BY_LABEL, VersionRecord};
@@ -21,7 +21,7 @@ pub struct CanaryChange {
     /// What happened.
     pub kind: CanaryEventKind,
     /// The command that made the change.
-    pub zxid: Zxid,
+    pub zxid: Revision,
     /// When the change was made.
     pub at: Timestamp,
     /// The clients of the release after the change, or before it if the release ended.

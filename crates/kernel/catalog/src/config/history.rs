@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_state::audit::{AuditEntry, AuditHeader};
 use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::{CONFIG_AREA_PATH, ConfigVersion};
 use orana_state::system::SYSTEM_PREFIX;
-use orana_state::{Record, State, Zxid};
+use orana_state::{Record, State};
 
 use super::stored::VersionRecord;
 use super::{ConfigAttributes, ConfigId, Version};
@@ -19,7 +19,7 @@ pub struct HistoryEntry {
     /// Counts the versions from 1. What the configuration was before its first recorded change has 0.
     pub number: u64,
     /// The command that has made the change.
-    pub zxid: Zxid,
+    pub zxid: Revision,
     /// When the version was written.
     pub at: Timestamp,
     /// `None` if the change has deleted the configuration.
@@ -95,7 +95,11 @@ pub fn recorded_writes(state: &State, entry: &AuditEntry) -> Result<Vec<Recorded
 ///
 /// # Errors
 /// If a version cannot be read.
-pub fn recorded_writes_at(state: &State, zxid: Zxid, paths: &[Arc<str>]) -> Result<Vec<RecordedWrite>, CorruptRecord> {
+pub fn recorded_writes_at(
+    state: &State,
+    zxid: Revision,
+    paths: &[Arc<str>],
+) -> Result<Vec<RecordedWrite>, CorruptRecord> {
     let mut writes = Vec::new();
     for path in paths {
         let mut versions = state.versions(path).skip_while(|version| version.zxid != zxid);

@@ -17,11 +17,11 @@ use std::fmt;
 use std::sync::Arc;
 
 use orana_access::subject_of_key;
-use orana_core::NamespaceId;
 use orana_core::audit::ConfigName;
+use orana_core::{NamespaceId, Revision};
 use orana_state::history::{ATTRIBUTE_AREA_PATH, CANARY_AREA_PATH, CONFIG_AREA_PATH, to_config_name, to_node_name};
 use orana_state::registration::PUBLIC_NAMESPACE;
-use orana_state::{Area, State, Zxid, path};
+use orana_state::{Area, State, path};
 use serde::{Deserialize, Serialize};
 
 use crate::CatalogError;
@@ -198,7 +198,7 @@ impl ConfigId {
     }
 
     /// The zxid of the last write to the config's record; `None` if the config is a tree node or does not exist.
-    pub fn record_changed(&self, state: &State) -> Option<Zxid> {
+    pub fn record_changed(&self, state: &State) -> Option<Revision> {
         let record = state.record(Area::Configs, &self.record_names());
         record.map(|record| record.changed)
     }

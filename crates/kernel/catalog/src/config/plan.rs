@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Role};
+use orana_core::Revision;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::config_attributes::{AttributeRecord, AttributeWrite};
 use orana_state::{
     AclEntry, Area, CommandAction, CommandEffect, NodeLifetime, Permission, Record, RecordWrite, RejectionReason,
-    State, WriteOp, Zxid, path,
+    State, WriteOp, path,
 };
 use orana_wire::nacos::content_md5;
 
@@ -47,7 +48,7 @@ pub struct ConfigWrite {
     /// if `version` was computed from an older state. `None` writes all attributes of `version`.
     pub named: Option<AttributePatch>,
     /// The write is rejected unless the config or the canary release was last changed by this command.
-    pub expected: Option<Zxid>,
+    pub expected: Option<Revision>,
 }
 
 /// A write by a client of a protocol.
@@ -224,7 +225,7 @@ impl ConfigPlan {
         area: Area,
         names: &[&str],
         data: Option<Vec<u8>>,
-        expected: Option<Zxid>,
+        expected: Option<Revision>,
     ) {
         self.needs_audit = true;
         if data.is_some() || state.record(area, names).is_some() {
@@ -276,13 +277,13 @@ impl ConfigPlan {
         self.write_config_node(state, path, write, expected);
     }
 
-    fn write_config_node(&mut self, state: &State, path: String, write: &ConfigWrite, expected: Option<Zxid>) {
+    fn write_config_node(&mut self, state: &State, path: String, write: &ConfigWrite, expected: Option<Revision>) {
         self.needs_audit = true;
         self.write_attributes(&path, write);
         self.write_node(state, path, write.written_version(), expected);
     }
 
-    fn write_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Zxid>) {
+    fn write_node(&mut self, state: &State, path: String, version: Option<&Version>, expected: Option<Revision>) {
         let node = state.node(&path);
         let path = Arc::<str>::from(path);
         self.change
@@ -336,7 +337,7 @@ impl Publication {
                 let canary = config.canary_like(audience);
                 (
                     canary.map(|canary| &canary.stored.version),
-                    canary.map_or(Zxid(0), |canary| canary.changed),
+                    canary.map_or(Revision(0), |canary| canary.changed),
                 )
             }
             None => (config.version(), config.changed),
@@ -453,7 +454,12 @@ impl Catalog {
     /// # Errors
     /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was
     /// made. Also if an ACL rejects a write, or this member cannot write.
-    pub async fn commit(&self, author: Author<'_>, note: AuditNote, plan: ConfigPlan) -> Result<Zxid, CatalogError> {
+    pub async fn commit(
+        &self,
+        author: Author<'_>,
+        note: AuditNote,
+        plan: ConfigPlan,
+    ) -> Result<Revision, CatalogError> {
         let subject = note.event.subject();
         let is_routine =
             matches!(author, Author::Client(caller) if caller.origin().protocol != orana_access::ProtocolKind::Http);
@@ -497,7 +503,7 @@ impl Catalog {
         let mut writes = Vec::new();
         for (path, expected) in change.expected {
             let stat = self.member.read(|state| state.node(&path).map(|node| node.stat()));
-            if stat.map_or(Zxid(0), |stat| stat.mzxid) != expected {
+            if stat.map_or(Revision(0), |stat| stat.mzxid) != expected {
                 return None;
             }
             writes.extend(stat.map(|stat| WriteOp::Check {

@@ -3,10 +3,10 @@
 use std::borrow::Cow;
 
 use orana_api::ContentBytes;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_state::config_attributes::AttributeRecord;
 use orana_state::history::TAG_RELEASE_PREFIX;
-use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord, Zxid};
+use orana_state::{Area, NodeRef, Permission, Record, State, StoredRecord};
 use serde::{Deserialize, Serialize};
 
 use super::dubbo::is_metadata_document;
@@ -31,7 +31,7 @@ pub struct Config {
     /// The release of a rollout that a direct write has ended. No client gets it, but it is still stored.
     pub overtaken: Option<CanaryRelease>,
     /// The command that has last written its node or record; 0 if there is none.
-    pub changed: Zxid,
+    pub changed: Revision,
     /// Whether an ACL hides it from clients without a ZooKeeper password.
     pub is_protected: bool,
     /// Whether it is a metadata revision, or another node that Dubbo applications write by themselves.
@@ -44,7 +44,7 @@ pub struct StoredVersion {
     /// The content and attributes.
     pub version: Version,
     /// The command that has created the configuration.
-    pub created: Zxid,
+    pub created: Revision,
     /// When it was created.
     pub created_at: Timestamp,
     /// When it was last modified.
@@ -61,7 +61,7 @@ pub struct CanaryRelease {
     /// The attributes that the release names.
     pub named: AttributePatch,
     /// The command that has last written it.
-    pub changed: Zxid,
+    pub changed: Revision,
 }
 
 /// The version that a client gets.
@@ -168,7 +168,7 @@ impl Config {
             current: None,
             canary: read_canary(state, id)?,
             overtaken: None,
-            changed: Zxid(0),
+            changed: Revision(0),
             is_protected: false,
             is_generated: false,
         };

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ahash::RandomState;
 use orana_access::{Caller, ProtocolKind};
+use orana_core::Revision;
 use orana_member::panic_policy::Mutex;
 use orana_member::{ClientShare, MemberHandle, Reservation, wall_time};
 use orana_wire::nacos::content_md5;
@@ -123,7 +124,7 @@ impl ConfigWatches {
                 let mut client = collector.http_client(listener.protocol, listener.address, listener.account);
                 client.describe(&listener.label);
                 let revision = (!listener.is_current).then_some(0);
-                client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), revision));
+                client.add_subscription(|| (SubscriptionTarget::Config(config.id.clone()), revision.map(Revision)));
                 if let Some(reason) = &listener.rejection {
                     client.add_rejection(reason);
                 }

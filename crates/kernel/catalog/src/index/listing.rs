@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use ahash::RandomState;
 use indexmap::IndexMap;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey};
+use orana_core::{Category, Revision, ServiceKey};
 use orana_state::setting::{InstanceKey, InstanceSetting};
 use orana_state::{
     Address, ClientProtocol, EntryVersion, InstanceRef, Permission, ServiceDirectory, State, drain,
@@ -33,7 +33,7 @@ pub struct Listing {
     pub directory: ServiceDirectory,
     /// Increases with each change to the instances, and is the same on every member. Neither holds for a listing with
     /// provisional changes; see [`State::revision_of`].
-    pub revision: i64,
+    pub revision: Revision,
     /// Uniquely identifies this listing on this member.
     pub serial: u64,
     /// Whether the directory exists, with or without instances.

@@ -351,9 +351,10 @@ pub(super) fn tls_from_metadata(record: &mut InstanceRecord) {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::Revision;
     use orana_state::ClientProtocol::{Eureka, Http, Nacos};
     use orana_state::setting::{InstanceKey, InstanceSetting, SettingWrite};
-    use orana_state::{Address, CommandAction, ServiceDirectory, Zxid};
+    use orana_state::{Address, CommandAction, ServiceDirectory};
 
     use super::*;
     use crate::fixture::Fixture;
@@ -496,7 +497,7 @@ mod tests {
                     directory: ServiceDirectory::public("/services/shop"),
                     instance: InstanceKey::of_address(&Address::new("h", 1)),
                     setting,
-                    expected: Zxid(0),
+                    expected: Revision(0),
                     note: None,
                 };
                 fixture.apply(CommandAction::SetInstance(write.into()));

@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use orana_access::Caller;
-use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, AuditedInstance};
+use orana_core::{Revision, Timestamp};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::gate::Hold;
 use orana_state::setting::{
     CheckMethod, CheckOutcome, HealthCheck, InstanceKey, InstanceSetting, OverrideStatus, SettingWrite, StatusOverride,
 };
-use orana_state::{CommandAction, InstanceRecord, RejectionReason, ServiceDirectory, Zxid};
+use orana_state::{CommandAction, InstanceRecord, RejectionReason, ServiceDirectory};
 
 use super::DEFAULT_WEIGHT;
 use crate::catalog::MAX_ATTEMPTS;
@@ -146,7 +146,7 @@ impl Catalog {
         service: &ServiceId,
         key: &InstanceKey,
         change: &SettingChange,
-    ) -> Result<i64, CatalogError> {
+    ) -> Result<Revision, CatalogError> {
         let directory = service.directory();
         let subject = format!("{} of {service}", key.address());
         self.check_right_to_settings(caller, directory, "change instance")?;
@@ -205,9 +205,9 @@ impl Catalog {
         &self,
         directory: &ServiceDirectory,
         key: &InstanceKey,
-    ) -> Result<(InstanceSetting, Zxid), CorruptRecord> {
+    ) -> Result<(InstanceSetting, Revision), CorruptRecord> {
         let Some(stored) = self.member.read(|state| state.setting(directory, key)) else {
-            return Ok((InstanceSetting::default(), Zxid(0)));
+            return Ok((InstanceSetting::default(), Revision(0)));
         };
         let setting = stored.setting.ok_or_else(|| CorruptRecord {
             name: format!("setting of {} in {}", key.address(), directory.path),
@@ -219,10 +219,14 @@ impl Catalog {
         Ok((setting, stored.changed))
     }
 
-    pub(crate) async fn write_setting(&self, author: Author<'_>, write: SettingWrite) -> Result<i64, CatalogError> {
+    pub(crate) async fn write_setting(
+        &self,
+        author: Author<'_>,
+        write: SettingWrite,
+    ) -> Result<Revision, CatalogError> {
         let directory = write.directory.path.clone();
         let applied = self.execute(author, &directory, CommandAction::SetInstance(Box::new(write)));
-        Ok(applied.await?.zxid.0)
+        Ok(applied.await?.zxid)
     }
 
     /// Replaces the readiness gate's hold of an instance; `None` releases it. Does nothing if the hold is no longer

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
-use orana_core::Category;
 use orana_core::audit::AuditEvent;
+use orana_core::{Category, Revision};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::site::SitePolicy;
 use orana_state::{CommandAction, RejectionReason, ServiceDirectory, State};
@@ -21,14 +21,19 @@ const MAX_REMOVALS: usize = 2000;
 #[derive(Default)]
 pub(crate) struct EmptyServices {
     /// The revision of each directory, and when it was first seen empty at that revision.
-    directories: HashMap<ServiceDirectory, (i64, Instant)>,
+    directories: HashMap<ServiceDirectory, (Revision, Instant)>,
     /// Whether a member did not respond to the last query for subscribers.
     is_member_missing: bool,
 }
 
 impl EmptyServices {
     /// Returns the directories that have stayed empty for `timeout`. `empty` has each one with its revision.
-    fn due(&mut self, empty: Vec<(ServiceDirectory, i64)>, timeout: Duration, now: Instant) -> Vec<ServiceDirectory> {
+    fn due(
+        &mut self,
+        empty: Vec<(ServiceDirectory, Revision)>,
+        timeout: Duration,
+        now: Instant,
+    ) -> Vec<ServiceDirectory> {
         let previous = std::mem::take(&mut self.directories);
         let mut due = Vec::new();
         for (directory, revision) in empty {
@@ -80,7 +85,7 @@ impl Catalog {
         caller: &Caller,
         service: &ServiceId,
         reason: &str,
-    ) -> Result<i64, CatalogError> {
+    ) -> Result<Revision, CatalogError> {
         let directory = service.directory();
         caller.require(Role::Client, "remove service", &directory.path)?;
         caller.check_path(&directory.namespace, &directory.path)?;
@@ -139,7 +144,7 @@ impl Catalog {
             ..AuditedChange::default()
         };
         let applied = self.execute(author, &directory.path, CommandAction::Audited(Box::new(audited)));
-        Ok(applied.await?.zxid.0)
+        Ok(applied.await?.zxid)
     }
 
     async fn remove_directory(&self, author: Author<'_>, directory: ServiceDirectory) -> Result<(), CatalogError> {
@@ -179,7 +184,7 @@ impl Catalog {
             .iter()
             .map(|one| sibling(one, Category::Providers).unwrap_or_else(|| one.clone()));
         let providers: Vec<_> = providers.collect();
-        let report = self.subscribers(&providers, 0).await;
+        let report = self.subscribers(&providers, Revision::ZERO).await;
         // An isolated member may still serve subscribers, and a drain asks only about services that exist.
         if !report.unresponsive_members.is_empty() {
             known.is_member_missing = true;
@@ -220,9 +225,9 @@ mod tests {
             let now = start + Duration::from_secs(seconds);
             !known.due(empty, Duration::from_secs(60), now).is_empty()
         };
-        assert!(!is_due(1, 0));
-        assert!(!is_due(1, 59));
-        assert!(!is_due(2, 60), "an instance has come and gone");
-        assert!(is_due(2, 120));
+        assert!(!is_due(Revision(1), 0));
+        assert!(!is_due(Revision(1), 59));
+        assert!(!is_due(Revision(2), 60), "an instance has come and gone");
+        assert!(is_due(Revision(2), 120));
     }
 }

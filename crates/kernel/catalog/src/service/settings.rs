@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use orana_access::Caller;
-use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
+use orana_core::{NamespaceId, Revision};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::setting::{CheckMethod, HealthCheck};
-use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, ServiceDirectory, State, Zxid};
+use orana_state::{Area, CommandAction, Record, RecordWrite, RejectionReason, ServiceDirectory, State};
 use serde::{Deserialize, Serialize};
 
 use super::ServiceId;
@@ -129,7 +129,7 @@ impl Record for ServiceSettings {
 
 impl ServiceSettings {
     /// The settings of a service, and the command that has written them; 0 if there are none.
-    pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Zxid), CorruptRecord> {
+    pub(crate) fn read(state: &State, service: &ServiceId) -> Result<(ServiceSettings, Revision), CorruptRecord> {
         let stored = ServiceSettings::load(state, &[&service.namespace, &service.grouped_name()])?;
         Ok(stored.map_or_else(Default::default, |stored| (stored.value, stored.changed)))
     }
@@ -177,7 +177,7 @@ impl ServiceSettings {
     }
 
     /// Empty settings remove the record.
-    pub(crate) fn to_write(&self, service: &ServiceId, expected: Zxid) -> RecordWrite {
+    pub(crate) fn to_write(&self, service: &ServiceId, expected: Revision) -> RecordWrite {
         let data = (*self != ServiceSettings::default()).then(|| self.to_bytes());
         RecordWrite::new(
             Area::ServiceSettings,

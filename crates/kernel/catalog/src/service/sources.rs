@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ahash::RandomState;
 use orana_core::registry::tree;
-use orana_core::{Category, ServiceKey, ServiceSelector};
+use orana_core::{Category, Revision, ServiceKey, ServiceSelector};
 use orana_state::{ServiceDirectory, State};
 
 use super::consumers::{ConsumerGroup, any_interface_directory, distinct_processes};
@@ -136,7 +136,7 @@ impl<'l> ServiceSources<'l> {
             let mut service = Service {
                 kind: self.kind(&instances),
                 serial: NEXT_SERIAL.fetch_add(1, Ordering::Relaxed),
-                revision: self.own.map_or(0, |own| own.revision),
+                revision: self.own.map_or(Revision::ZERO, |own| own.revision),
                 mapped_providers,
                 mapped_applications: self.own.map_or(Vec::new(), |own| own.mapped_applications.clone()),
                 hidden_applications: self.hidden_applications.to_vec(),

@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_access::ProtocolKind;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_member::{Answers, MemberQuery};
 use orana_state::{LeaseId, ServiceDirectory};
 use serde::{Deserialize, Serialize};
@@ -57,7 +57,7 @@ pub struct SubscriptionEntry {
     /// The position in [`ClientReport::subjects`].
     pub subject: usize,
     /// The client has all changes up to this revision; `None` if it has the present version.
-    pub revision: Option<i64>,
+    pub revision: Option<Revision>,
     /// What the client has confirmed.
     pub receipt: DeliveryReceipt,
 }
@@ -225,7 +225,7 @@ impl CollectedClient<'_> {
 
     /// Counts a subject, and names it if the scope has all subjects. `read` returns it with the value of
     /// [`SubscriptionEntry::revision`].
-    pub fn add_subscription(&mut self, read: impl FnOnce() -> (SubscriptionTarget, Option<i64>)) {
+    pub fn add_subscription(&mut self, read: impl FnOnce() -> (SubscriptionTarget, Option<Revision>)) {
         self.count(1);
         if self.wants_all {
             let (subject, revision) = read();
@@ -253,7 +253,7 @@ impl CollectedClient<'_> {
     }
 
     /// Names a subject without counting it.
-    pub fn name(&mut self, subject: SubscriptionTarget, revision: Option<i64>) {
+    pub fn name(&mut self, subject: SubscriptionTarget, revision: Option<Revision>) {
         let subjects = &mut *self.subjects;
         let subject = *self.subject_positions.entry(subject).or_insert_with_key(|subject| {
             subjects.push(subject.clone());

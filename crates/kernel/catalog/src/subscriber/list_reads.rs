@@ -7,11 +7,12 @@ use std::time::Instant;
 
 use ahash::RandomState;
 use orana_access::Caller;
+use orana_core::Revision;
 use orana_member::panic_policy::Mutex;
 use orana_state::{LeaseId, ServiceDirectory};
 
 use super::clients::{ClientCollector, DeliveryReceipt, SubscriptionTarget};
-use super::{ClientKey, ClientLabel, ClientSubscriptions, POLL_TIMEOUT, Subscriber, SubscriberIndex};
+use super::{ClientKey, ClientLabel, ClientSubscriptions, ListProgress, POLL_TIMEOUT, Subscriber, SubscriberIndex};
 
 /// For the clients that poll. The reads of streams end with their subscriptions.
 const MAX_READS: usize = 500_000;
@@ -47,7 +48,7 @@ struct LastRead {
     directory: Option<ServiceDirectory>,
     directory_hash: u64,
     service: Option<Arc<str>>,
-    revision: i64,
+    revision: Revision,
     at: Instant,
 }
 
@@ -64,7 +65,7 @@ pub struct ListRead<'r> {
     /// `None` for all applications at once, as Eureka clients read them.
     pub directory: Option<&'r ServiceDirectory>,
     /// The list contains all changes up to this revision.
-    pub revision: i64,
+    pub revision: Revision,
     /// The lease that owns the registrations of the client.
     pub lease: Option<LeaseId>,
 }
@@ -191,7 +192,7 @@ impl ListReads {
                             address: key.1,
                             account: key.2.clone(),
                             label: client.label.clone(),
-                            revision: last.revision,
+                            progress: ListProgress::Through(last.revision),
                             lease: client.lease,
                             service: last.service.clone(),
                             selector: None,

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_core::Timestamp;
 use orana_core::audit::{AuditEvent, RoutingChange};
+use orana_core::{Revision, Timestamp};
 use orana_state::audit::AuditEntry;
-use orana_state::{CorruptRecord, Permission, State, Zxid, path};
+use orana_state::{CorruptRecord, Permission, State, path};
 
 use super::records::Records;
 use crate::config::{ConfigId, RecordedWrite, recorded_writes_at};
@@ -20,7 +20,7 @@ impl Records {
 
     /// Scans up to `limit` entries after a revision. Returns those that the caller may see, the oldest one first, and the
     /// revision at which the scan ended.
-    pub fn audit_log_after(&self, after: Zxid, limit: usize) -> (Vec<AuditEntry>, Zxid) {
+    pub fn audit_log_after(&self, after: Revision, limit: usize) -> (Vec<AuditEntry>, Revision) {
         let mut entries = self.state.audit_log_after(after, limit);
         let last = entries.last().filter(|_| entries.len() == limit);
         let through = last.map_or(self.revision(), |last| last.zxid);
@@ -29,7 +29,7 @@ impl Records {
     }
 
     /// The revision of the newest entry of any account.
-    pub fn last_audited(&self) -> Option<Zxid> {
+    pub fn last_audited(&self) -> Option<Revision> {
         self.state.last_audited()
     }
 

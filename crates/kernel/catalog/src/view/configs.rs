@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use orana_access::{Account, Caller};
+use orana_core::Revision;
+use orana_state::State;
 use orana_state::audit::AuditEntry;
-use orana_state::{State, Zxid};
 
 use super::View;
 use super::audit::configs_of;
@@ -125,7 +126,7 @@ impl View {
     ///
     /// # Errors
     /// [`CatalogError::Denied`]. The caller has named only a number, so the error names no config outside its scopes.
-    pub fn change(&self, revision: Zxid) -> Result<Option<AuditEntry>, CatalogError> {
+    pub fn change(&self, revision: Revision) -> Result<Option<AuditEntry>, CatalogError> {
         let entry = self.state().audit_entry(revision);
         let (Some(entry), Some(caller)) = (&entry, &self.records.reader) else {
             return Ok(entry);
@@ -135,7 +136,7 @@ impl View {
         }
         for config in configs_of(entry) {
             if !self.shows_config(&config) {
-                return Err(caller.reject_foreign(&format!("change {}", revision.0)).into());
+                return Err(caller.reject_foreign(&format!("change {revision}")).into());
             }
             self.check_config(caller, &config, Access::Read)?;
         }

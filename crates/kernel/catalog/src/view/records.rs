@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use orana_access::Caller;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_member::simulation::{self, Bug};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::system::RecordRef;
-use orana_state::{AccountId, CorruptRecord, LeaseId, Permission, Record, State, StoredRecord, Zxid};
+use orana_state::{AccountId, CorruptRecord, LeaseId, Permission, Record, State, StoredRecord};
 
 use crate::catalog::Catalog;
 use crate::config::ConfigId;
@@ -64,7 +64,7 @@ impl Records {
     }
 
     /// The latest command that these records contain.
-    pub fn revision(&self) -> Zxid {
+    pub fn revision(&self) -> Revision {
         self.state.zxid()
     }
 

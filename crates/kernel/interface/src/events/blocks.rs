@@ -4,7 +4,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_state::InstanceEvent;
 
 use super::record::{LogRecord, decode_records};
@@ -29,7 +29,7 @@ pub(super) enum Subject<'s> {
     /// The name of a service, or a host.
     Name(&'s str),
     /// The delivery of the change with this revision.
-    Delivery(i64),
+    Delivery(Revision),
     /// Any event of the member itself.
     Member,
 }

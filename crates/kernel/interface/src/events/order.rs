@@ -56,6 +56,7 @@ fn without_repetitions(mut entries: Vec<StoredEvent<String>>) -> Vec<StoredEvent
 
 #[cfg(test)]
 mod tests {
+    use orana_core::Revision;
     use orana_state::InstanceEvent::{Expired, Registered, Removed};
 
     use super::*;
@@ -65,7 +66,7 @@ mod tests {
 
     fn join(rows: &[Row]) -> Vec<Row> {
         let entries = rows.iter().map(|&(revision, at, event, port)| StoredEvent {
-            revision,
+            revision: Revision(revision),
             at: Timestamp::from_millis(at),
             event,
             namespace: "public".to_owned(),
@@ -83,7 +84,7 @@ mod tests {
         });
         let joined = join_entries(entries.collect()).into_iter();
         joined
-            .map(|entry| (entry.revision, entry.at.as_millis(), entry.event, entry.port))
+            .map(|entry| (entry.revision.0, entry.at.as_millis(), entry.event, entry.port))
             .collect()
     }
 

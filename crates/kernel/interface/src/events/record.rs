@@ -2,7 +2,7 @@
 
 use orana_api::timeline::{Delivery, MemberEventKind};
 use orana_catalog::ConfigId;
-use orana_core::{NamespaceId, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_state::AccountId;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub(super) enum LogRecord<T> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DeliveryRecord {
     /// The revision of the change.
-    pub revision: i64,
+    pub revision: Revision,
     /// When the member stopped tracking the change.
     pub at: Timestamp,
     /// The namespace of the resource that a caller must be allowed to read.

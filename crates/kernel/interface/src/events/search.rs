@@ -10,7 +10,7 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::timeline::MemberEvent;
 use orana_catalog::Exception;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::InstanceEvent;
 use serde::{Deserialize, Serialize};
@@ -33,7 +33,7 @@ struct MemberEventsQuery;
 
 #[derive(Serialize, Deserialize)]
 struct DeliveriesQuery {
-    revisions: BTreeSet<i64>,
+    revisions: BTreeSet<Revision>,
     from: Timestamp,
 }
 
@@ -126,7 +126,12 @@ impl Kernel {
     }
 
     /// How the changes with these revisions reached the clients of each member. No change may be older than `from`.
-    pub async fn deliveries(&self, caller: &Caller, revisions: BTreeSet<i64>, from: Timestamp) -> Vec<DeliveryRecord> {
+    pub async fn deliveries(
+        &self,
+        caller: &Caller,
+        revisions: BTreeSet<Revision>,
+        from: Timestamp,
+    ) -> Vec<DeliveryRecord> {
         let answers = self.members().ask(&DeliveriesQuery { revisions, from }).await;
         let records = self.records(caller);
         let is_visible = |record: &DeliveryRecord| {
@@ -147,7 +152,7 @@ impl SystemCaller {
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances. Blocks.
-    pub fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
+    pub fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<String> {
         self.kernel().event_log.drained_namespaces(address, revision)
     }
 }
@@ -177,7 +182,7 @@ mod tests {
             (InstanceEvent::Registered, "eve", "ann"),
         ] {
             let mut entry = StoredEvent {
-                revision: 1,
+                revision: Revision(1),
                 at: orana_core::Timestamp::UNIX_EPOCH,
                 event,
                 namespace: PUBLIC_NAMESPACE.to_owned(),

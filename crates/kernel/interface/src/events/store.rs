@@ -18,7 +18,7 @@ use orana_access::AccessScopes;
 use orana_api::timeline::MemberEventKind;
 use orana_catalog::ServiceId;
 use orana_core::registry::tree;
-use orana_core::{LogThrottle, NamespaceId, ServiceKey, Timestamp, percent};
+use orana_core::{LogThrottle, NamespaceId, Revision, ServiceKey, Timestamp, percent};
 use orana_member::panic_policy::Mutex;
 use orana_state::audit::describe_client;
 use orana_state::{
@@ -44,13 +44,13 @@ const MAX_PENDING_BYTES: usize = 16 << 20;
 const MAX_DRAINED_INSTANCES: usize = 2_000;
 
 /// Stands for the revision of a provisional change, which belongs to no log.
-const NO_REVISION: i64 = 0;
+const NO_REVISION: Revision = Revision::ZERO;
 
 /// One entry. Stored by position. `T` is `&str` in files and `String` between members.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct StoredEvent<T> {
     /// The command that caused the event; 0 for a provisional change.
-    pub revision: i64,
+    pub revision: Revision,
     /// When it happened.
     pub at: Timestamp,
     /// What happened.
@@ -132,9 +132,9 @@ impl InstanceObserver for EventLog {
             return;
         }
         let (revision, client) = match change.origin {
-            ChangeOrigin::Log => (change.zxid.0, describe_client(change.identities)),
+            ChangeOrigin::Log => (change.zxid, describe_client(change.identities)),
             ChangeOrigin::Provisional => (NO_REVISION, describe_client(change.identities)),
-            ChangeOrigin::OtherSite => (change.zxid.0, [""; 3]),
+            ChangeOrigin::OtherSite => (change.zxid, [""; 3]),
         };
         let entry = StoredEvent {
             revision,
@@ -350,7 +350,7 @@ impl EventLog {
     }
 
     /// The deliveries of the changes with these revisions, none of which is older than `from`. Blocks.
-    pub(super) fn deliveries(&self, revisions: &BTreeSet<i64>, from: Timestamp) -> Vec<DeliveryRecord> {
+    pub(super) fn deliveries(&self, revisions: &BTreeSet<Revision>, from: Timestamp) -> Vec<DeliveryRecord> {
         let hashes = Vec::from_iter(
             revisions
                 .iter()
@@ -405,7 +405,7 @@ impl EventLog {
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances.
-    pub(crate) fn drained_namespaces(&self, address: &str, revision: i64) -> BTreeSet<String> {
+    pub(crate) fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<String> {
         let mut drained = self.search(&EventQuery {
             subjects: vec![address.to_owned()],
             events: vec![InstanceEvent::Drained],
@@ -542,7 +542,8 @@ impl<T: AsRef<str>> StoredEvent<T> {
 
 #[cfg(test)]
 mod tests {
-    use orana_state::Zxid;
+    use orana_core::Revision;
+    use orana_state::State;
 
     use super::*;
 
@@ -552,9 +553,9 @@ mod tests {
         let open = || EventLog::new(directory.path().join("events"), 32_000);
         let event_log = open();
         let changes = [
-            (ChangeOrigin::Log, Zxid(7)),
-            (ChangeOrigin::Provisional, Zxid::of_new_fork(1)),
-            (ChangeOrigin::OtherSite, Zxid(8)),
+            (ChangeOrigin::Log, Revision(7)),
+            (ChangeOrigin::Provisional, State::new_fork_zxid(1)),
+            (ChangeOrigin::OtherSite, Revision(8)),
         ];
         for (origin, zxid) in changes {
             event_log.instance_changed(&InstanceChange {
@@ -579,7 +580,7 @@ mod tests {
         let entries = open().search(&query);
         let found = entries
             .iter()
-            .map(|entry| (entry.origin, entry.revision, entry.is_local_provider()));
+            .map(|entry| (entry.origin, entry.revision.0, entry.is_local_provider()));
         let expected = [
             (ChangeOrigin::OtherSite, 8, false),
             (ChangeOrigin::Provisional, 0, true),
@@ -601,7 +602,7 @@ mod tests {
         for port in 1..=3_000 {
             let is_rare = port % 700 == 0;
             event_log.instance_changed(&InstanceChange {
-                zxid: Zxid(port.into()),
+                zxid: Revision(port.into()),
                 at: Timestamp::from_millis(port.into()),
                 namespace: "public",
                 directory: if is_rare { "/services/rare" } else { "/services/shop" },
@@ -634,7 +635,7 @@ mod tests {
             let event_log = EventLog::new(directory.path().join("events"), 32_000);
             let add = |namespace: &str, user: &str, event| {
                 let entry = StoredEvent {
-                    revision: 1,
+                    revision: Revision(1),
                     at: Timestamp::UNIX_EPOCH,
                     event,
                     namespace,
@@ -683,7 +684,7 @@ mod tests {
         event_log.append(&LogRecord::Member { at, kind });
         for revision in 1..=5_000 {
             event_log.append(&LogRecord::Delivery(DeliveryRecord {
-                revision,
+                revision: Revision(revision),
                 at,
                 namespace: "public".to_owned(),
                 path: "/services/shop".to_owned(),
@@ -694,8 +695,8 @@ mod tests {
             }));
             event_log.flush();
         }
-        let found = event_log.deliveries(&BTreeSet::from([1, 2, 5_000]), at);
-        assert_eq!(Vec::from_iter(found.iter().map(|record| record.revision)), [5_000, 1]);
+        let found = event_log.deliveries(&BTreeSet::from([1, 2, 5_000].map(Revision)), at);
+        assert_eq!(Vec::from_iter(found.iter().map(|record| record.revision.0)), [5_000, 1]);
         assert_eq!(event_log.member_events(9), [(at, kind)]);
     }
 
@@ -706,7 +707,7 @@ mod tests {
         let event_log = open();
         for number in 1..=5_000 {
             let address = Address::new("h", number);
-            let (zxid, event) = (Zxid(number.into()), InstanceEvent::Expired);
+            let (zxid, event) = (Revision(number.into()), InstanceEvent::Expired);
             event_log.instance_changed(&InstanceChange {
                 zxid,
                 at: Timestamp::from_millis(number.into()),

@@ -153,7 +153,7 @@ impl Change {
 }
 
 impl Overlay {
-    /// `id` is a [`Zxid::of_new_fork`].
+    /// `id` is a [`State::new_fork_zxid`].
     pub(super) fn new(base: State, id: Zxid, now: Timestamp) -> Overlay {
         Overlay {
             state: base.fork(id),

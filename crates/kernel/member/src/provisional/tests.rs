@@ -9,7 +9,7 @@ use orana_core::{NamespaceId, Timestamp};
 use orana_state::status::Liveness;
 use orana_state::{
     AccountId, ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, LeaseId, Registration,
-    RegistrationKey, RegistrationOwner, ServiceDirectory, State, Zxid,
+    RegistrationKey, RegistrationOwner, ServiceDirectory, State,
 };
 
 use super::exchange::Cursor;
@@ -53,7 +53,7 @@ impl Quorum {
     }
 
     fn isolate(&self) -> Overlay {
-        Overlay::new(self.state.clone(), Zxid::of_new_fork(1), CUT)
+        Overlay::new(self.state.clone(), State::new_fork_zxid(1), CUT)
     }
 
     fn merge(&mut self, overlay: &Overlay, now: Timestamp) {
@@ -296,7 +296,7 @@ fn a_pause_of_the_process_expires_nothing() {
 fn members_of_a_minority_share_changes_and_renewals() {
     let quorum = Quorum::with_instances(&[1]);
     let mut first = quorum.isolate();
-    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let mut second = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), CUT);
     first.write(&register(2, "new"), CUT, &[]);
     first.write(&deregister(1), CUT, &[]);
     let update = first.update_after(Cursor::default());

@@ -158,7 +158,7 @@ impl std::fmt::Display for BackupHeader {
         if let Some(cluster) = self.cluster {
             writeln!(f, "cluster = {cluster}")?;
         }
-        writeln!(f, "index = {}\nzxid = {}", self.index, self.zxid)?;
+        writeln!(f, "index = {}\nzxid = {:#x}", self.index, self.zxid)?;
         writeln!(f, "nodes = {}\nleases = {}", self.nodes, self.leases)?;
         writeln!(f, "current = {}", self.is_current)?;
         f.write_char('\n')

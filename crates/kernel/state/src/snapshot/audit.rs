@@ -21,7 +21,7 @@ impl From<Inconsistency> for SnapshotError {
 
 impl State {
     pub(super) fn audit(&self) -> Result<(), Inconsistency> {
-        if self.zxid < Zxid::ORIGIN || self.zxid > Zxid::MAX {
+        if self.zxid < Zxid::ORIGIN || self.zxid > Zxid::LIMIT {
             return Err(Inconsistency("the latest zxid is out of range", NodeSlot::NONE));
         }
         if RESERVED.iter().any(|path| self.tree.find(path).is_none()) {

@@ -76,7 +76,7 @@ impl StateBuilder {
         let mut state = State::new();
         state.zxid = state.zxid.max(zxid);
         state.at = now;
-        (zxid < Zxid::MAX).then_some(StateBuilder { state })
+        (zxid < Zxid::LIMIT).then_some(StateBuilder { state })
     }
 
     /// Adds a lease with any id, before its nodes. No command will get this id as long as the lease exists.

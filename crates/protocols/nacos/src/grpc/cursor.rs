@@ -8,7 +8,7 @@
 //! ```
 
 use orana_catalog::DeliveryReceipt;
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 
 /// One version of the list of a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,7 +16,7 @@ pub(super) struct ListVersion {
     /// Equal for lists that look the same to a subscriber.
     pub(super) content: u64,
     /// The list contains all changes up to this revision.
-    pub(super) revision: i64,
+    pub(super) revision: Revision,
 }
 
 /// The position of one subscriber.
@@ -25,7 +25,7 @@ pub(super) struct Cursor {
     /// The content that the client is known to hold.
     content: Option<u64>,
     /// The client has acknowledged a list with all changes up to this revision.
-    revision: i64,
+    revision: Revision,
     stage: Stage,
     /// Whether it needs a push even if the content is the same.
     must_repeat: bool,
@@ -106,7 +106,7 @@ impl Cursor {
 
     /// The revision up to which the client has all changes; `None` if it has the present list. `is_fresh` says that the
     /// service has not changed since `latest` was read.
-    pub(super) fn revision(&self, latest: Option<ListVersion>, is_fresh: bool) -> Option<i64> {
+    pub(super) fn revision(&self, latest: Option<ListVersion>, is_fresh: bool) -> Option<Revision> {
         match latest.filter(|latest| self.content == Some(latest.content)) {
             Some(_) if is_fresh => None,
             Some(latest) => Some(latest.revision),
@@ -119,7 +119,7 @@ impl Cursor {
 mod tests {
     use super::*;
 
-    fn version(content: u64, revision: i64) -> ListVersion {
+    fn version(content: u64, revision: Revision) -> ListVersion {
         ListVersion { content, revision }
     }
 
@@ -134,7 +134,7 @@ mod tests {
     fn a_push_in_flight_does_not_count_as_the_repeat() {
         let version = ListVersion {
             content: 1,
-            revision: 1,
+            revision: Revision(1),
         };
         let mut cursor = Cursor::default();
         cursor.note_sent(version);
@@ -149,20 +149,30 @@ mod tests {
 
     #[test]
     fn a_subscriber_needs_a_push_only_if_it_is_ready_and_may_hold_another_list() {
-        let held = version(1, 10);
+        let held = version(1, Revision(10));
         let mut activated = Cursor::default();
         activated.activate();
         let mut in_flight = holding(held);
-        in_flight.note_sent(version(2, 11));
+        in_flight.note_sent(version(2, Revision(11)));
         let mut timed_out = in_flight;
         timed_out.note_outcome(false, Timestamp::UNIX_EPOCH);
         for (case, cursor, latest, expected) in [
             ("new", Cursor::default(), held, false),
             ("activated", activated, held, true),
-            ("same content at a later revision", holding(held), version(1, 12), false),
-            ("other content", holding(held), version(2, 11), true),
-            ("a push is in flight", in_flight, version(3, 12), false),
-            ("the unanswered push may have arrived", timed_out, version(1, 12), true),
+            (
+                "same content at a later revision",
+                holding(held),
+                version(1, Revision(12)),
+                false,
+            ),
+            ("other content", holding(held), version(2, Revision(11)), true),
+            ("a push is in flight", in_flight, version(3, Revision(12)), false),
+            (
+                "the unanswered push may have arrived",
+                timed_out,
+                version(1, Revision(12)),
+                true,
+            ),
         ] {
             assert_eq!(cursor.needs(latest), expected, "{case}");
         }
@@ -170,26 +180,30 @@ mod tests {
 
     #[test]
     fn a_subscriber_is_current_only_if_no_change_is_held_back_or_unacknowledged() {
-        let cursor = holding(version(1, 10));
+        let cursor = holding(version(1, Revision(10)));
         for (case, latest, is_fresh, expected) in [
-            ("nothing has changed", version(1, 10), true, None),
-            ("a change is being coalesced", version(1, 12), false, Some(12)),
-            ("a push is due", version(2, 12), true, Some(10)),
+            ("nothing has changed", version(1, Revision(10)), true, None),
+            ("a change is being coalesced", version(1, Revision(12)), false, Some(12)),
+            ("a push is due", version(2, Revision(12)), true, Some(10)),
         ] {
-            assert_eq!(cursor.revision(Some(latest), is_fresh), expected, "{case}");
+            assert_eq!(
+                cursor.revision(Some(latest), is_fresh),
+                expected.map(Revision),
+                "{case}"
+            );
         }
-        assert_eq!(Cursor::default().revision(None, false), Some(0));
+        assert_eq!(Cursor::default().revision(None, false), Some(Revision(0)));
     }
 
     #[test]
     fn a_subscriber_lags_from_the_first_push_that_it_misses() {
-        let mut cursor = holding(version(1, 0));
+        let mut cursor = holding(version(1, Revision::ZERO));
         for (second, is_acknowledged, received, pending) in
             [(20, false, 0, Some(20)), (40, false, 0, Some(20)), (60, true, 60, None)]
         {
             let now = Timestamp::from_secs(second);
             cursor.note_queued(now);
-            cursor.note_sent(version(2, second));
+            cursor.note_sent(version(2, Revision(second)));
             cursor.note_outcome(is_acknowledged, now);
             assert_eq!(cursor.receipt().received_at, Some(Timestamp::from_secs(received)));
             assert_eq!(cursor.receipt().pending_since, pending.map(Timestamp::from_secs));

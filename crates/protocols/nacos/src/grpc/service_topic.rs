@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use orana_catalog::DeliveryReceipt;
+use orana_core::Revision;
 use orana_member::panic_policy::Mutex;
 use orana_member::{PushCost, wall_time};
 use orana_transport::scheduler::{PushKey, PushSlot, Scheduler};
@@ -170,7 +171,7 @@ impl ServiceTopic {
     }
 
     /// Each subscriber with its [`Cursor::revision`]. `serial` is that of the present listing of the service.
-    pub(super) fn subscribers(&self, serial: u64) -> Vec<(Weak<ClientConnection>, Option<i64>)> {
+    pub(super) fn subscribers(&self, serial: u64) -> Vec<(Weak<ClientConnection>, Option<Revision>)> {
         let state = self.state.lock();
         let subscribers = state.subscribers.values();
         subscribers
@@ -179,7 +180,7 @@ impl ServiceTopic {
     }
 
     /// As [`ServiceTopic::subscribers`], for one of them.
-    pub(super) fn revision_of(&self, number: u64, serial: u64) -> Option<i64> {
+    pub(super) fn revision_of(&self, number: u64, serial: u64) -> Option<Revision> {
         let state = self.state.lock();
         state.revision_of(state.subscribers.get(&number)?, serial)
     }
@@ -228,7 +229,7 @@ impl TopicState {
         self.latest.as_ref().map(|list| list.version)
     }
 
-    fn revision_of(&self, subscriber: &TopicSubscriber, serial: u64) -> Option<i64> {
+    fn revision_of(&self, subscriber: &TopicSubscriber, serial: u64) -> Option<Revision> {
         let is_fresh = self.latest.as_ref().is_some_and(|list| list.serial == serial);
         subscriber.cursor.revision(self.latest_version(), is_fresh)
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use orana_access::ProtocolKind;
 use orana_catalog::{ServiceId, Subscriber};
-use orana_core::Address;
+use orana_core::{Address, Revision};
 use orana_state::LeaseId;
 use serde_json::{Value, json};
 
@@ -160,7 +160,7 @@ pub(super) async fn publishers(request: NamingRequest) -> HandlerResult {
 async fn nacos_subscribers(request: &NamingRequest, service: &ServiceId) -> Vec<Arc<Subscriber>> {
     let report = request
         .catalog()
-        .subscribers(std::slice::from_ref(service.directory()), 0)
+        .subscribers(std::slice::from_ref(service.directory()), Revision::ZERO)
         .await;
     let subscribers = report.by_directory.into_iter().flatten();
     subscribers

@@ -219,6 +219,7 @@ mod tests {
     use axum::routing::delete;
     use axum::{Extension, Json, Router};
     use http::StatusCode;
+    use orana_core::Revision;
 
     use super::*;
     use crate::drains::{EndDrain, EndedDrain};
@@ -226,10 +227,10 @@ mod tests {
 
     /// Stands for the caller.
     #[derive(Clone)]
-    struct Revision(i64);
+    struct Applied(Revision);
 
     fn client() -> ApiClient {
-        let end = async |Path(address): Path<String>, Extension(Revision(revision))| {
+        let end = async |Path(address): Path<String>, Extension(Applied(revision))| {
             Json(EndedDrain {
                 namespace: None,
                 address,
@@ -251,7 +252,7 @@ mod tests {
             .route("/v1/drains/other", delete(async || "{}"))
             .route("/v1/drains/{address}", delete(end));
         let mut extensions = Extensions::new();
-        extensions.insert(Revision(7));
+        extensions.insert(Applied(Revision(7)));
         ApiClient::in_process(router, extensions)
     }
 
@@ -266,7 +267,7 @@ mod tests {
     #[tokio::test]
     async fn the_router_gets_the_request_with_the_extensions() {
         let ended = client().send(&end_drain("[::1]:80")).await.unwrap();
-        assert_eq!((&*ended.address, ended.revision), ("[::1]:80", 7));
+        assert_eq!((&*ended.address, ended.revision), ("[::1]:80", Revision(7)));
     }
 
     #[tokio::test]

@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigName, VersionSummary};
@@ -221,7 +221,7 @@ pub struct CanaryEvent {
     /// What happened.
     pub kind: CanaryEventKind,
     /// The number of the command.
-    pub revision: i64,
+    pub revision: Revision,
     /// When it happened, in milliseconds since the Unix epoch.
     pub at: Timestamp,
     /// The addresses of the release's clients; empty if it selects them by label.
@@ -253,7 +253,7 @@ impl CanaryEvent {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CanaryResult {
     /// The number of the command, or of the latest one after a dry run.
-    pub revision: i64,
+    pub revision: Revision,
     /// Warnings about the syntax of the content, and about addresses or a label that no listener has.
     pub warnings: Vec<String>,
     /// The same with codes and arguments.

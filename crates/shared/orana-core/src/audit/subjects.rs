@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::Revision;
+
 /// The name of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -122,7 +124,7 @@ pub struct DrainId {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct UndoneChange {
     /// The revision of the earlier change.
-    pub revision: i64,
+    pub revision: Revision,
     /// The configurations that it wrote.
     pub configs: Vec<ConfigName>,
 }

@@ -11,6 +11,7 @@ use orana_api::transfers::{
     TransferStatus,
 };
 use orana_api::{Endpoint, MessageCode};
+use orana_core::Revision;
 use orana_server::{read_config_directory, read_flat_directory, read_import_file};
 use orana_wire::nacos::archive;
 
@@ -202,7 +203,7 @@ impl ImportArgs {
             ..ImportConfigs::default()
         };
         self.plan.carry_out(client, |planned_at| ImportConfigs {
-            planned_at,
+            planned_at: planned_at.map(Revision),
             dry_run: planned_at.is_none(),
             ..import.clone()
         })
@@ -228,7 +229,7 @@ impl CloneArgs {
             ..CloneConfigs::default()
         };
         let request = |planned_at: Option<i64>| CloneConfigs {
-            planned_at,
+            planned_at: planned_at.map(Revision),
             dry_run: planned_at.is_none(),
             ..clone.clone()
         };
@@ -266,7 +267,7 @@ impl CloneArgs {
             ..ImportConfigs::default()
         };
         let request = |planned_at: Option<i64>| ImportConfigs {
-            planned_at,
+            planned_at: planned_at.map(Revision),
             dry_run: planned_at.is_none(),
             ..import.clone()
         };
@@ -307,7 +308,7 @@ impl PlanArgs {
         }
         let done = {
             let writing = progress::count("writing", Some(count as u64));
-            let done = client.send(&request(Some(plan.change.revision)))?;
+            let done = client.send(&request(Some(plan.change.revision.0)))?;
             writing.inc(count as u64);
             done
         };

@@ -11,6 +11,7 @@ use askama::Template;
 use orana_api::Problem;
 use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan};
+use orana_core::Revision;
 
 use self::plan::PlanReview;
 use crate::html::Html;
@@ -34,7 +35,7 @@ struct TargetTemplate<'a> {
 #[derive(Clone, Copy)]
 struct Decision {
     policy: ConflictPolicy,
-    planned_at: i64,
+    planned_at: Revision,
 }
 
 impl UploadTemplate<'_> {

@@ -354,13 +354,14 @@ impl TimelineTemplate<'_> {
 mod tests {
     use orana_api::Side;
     use orana_api::events::{EventKind, EventOrigin};
+    use orana_core::Revision;
 
     use super::*;
 
     fn event((second, service, severity): (i64, &str, ProblemSeverity)) -> TimelineEvent {
         let at = Timestamp::from_secs(second);
         let instance = EventEntry {
-            revision: second,
+            revision: Revision(second),
             at,
             event: EventKind::Expired,
             origin: EventOrigin::Cluster,

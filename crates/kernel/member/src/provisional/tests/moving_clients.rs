@@ -85,7 +85,7 @@ fn a_member_does_not_take_over_what_its_log_has_superseded() {
     for command in [register(1, "late"), register(2, "late"), deregister(3)] {
         quorum.request(command, after_cut(1));
     }
-    let mut late = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), after_cut(2));
+    let mut late = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), after_cut(2));
     late.receive_update(early.update_after(Cursor::default()), &quorum.actions, &[]);
     assert_eq!(listed(&late.state), ["late:1", "late:2"]);
 }
@@ -94,7 +94,7 @@ fn a_member_does_not_take_over_what_its_log_has_superseded() {
 fn a_member_that_has_expired_an_instance_too_early_gets_it_again() {
     let quorum = Quorum::default();
     let mut first = quorum.isolate();
-    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let mut second = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), CUT);
     first.write(&register(1, "new"), CUT, &[]);
     first.write(&register(2, "new"), CUT, &[]);
     let update = first.update_after(Cursor::default());
@@ -153,7 +153,7 @@ fn an_abandoned_connection_at_another_minority_stays_the_earlier_one() {
         let [abandoned, current] = lease_ids.map(LeaseId::drawn);
         let mut quorum = Quorum::default();
         let mut first = quorum.isolate();
-        let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+        let mut second = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), CUT);
         for command in connect(abandoned, CUT) {
             first.write(&command, CUT, &[]);
         }

@@ -100,7 +100,7 @@ fn a_zookeeper_session_is_neither_retained_nor_granted_again() {
 fn each_member_of_a_minority_retains_a_provisional_lease_until_it_ends() {
     let quorum = Quorum::default();
     let mut first = quorum.isolate();
-    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let mut second = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), CUT);
     first.write(&grant(), CUT, &[]);
     second.receive_update(first.update_after(Cursor::default()), &quorum.actions, &[]);
     for overlay in [&mut first, &mut second] {
@@ -123,7 +123,7 @@ fn register_and_deregister_apart(quorum: &Quorum, registered_at: Timestamp) -> [
     first.write(&grant(), registered_at, &[]);
     first.write(&registration, registered_at, &[]);
 
-    let mut second = Overlay::new(quorum.state.clone(), Zxid::of_new_fork(1000), CUT);
+    let mut second = Overlay::new(quorum.state.clone(), State::new_fork_zxid(1000), CUT);
     let instance = first.state.client_instance(&key).unwrap();
     let note = Command::of_server(CommandAction::NoteDeregistration(Box::new(instance)));
     second.write(&note, after_cut(1000), &[]);

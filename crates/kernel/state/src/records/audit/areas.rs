@@ -171,6 +171,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::Revision;
     use orana_core::audit::{AuditEvent, AuditedAccount, LoginMethod};
 
     use super::*;
@@ -214,7 +215,7 @@ mod tests {
             AuditEvent::LoginFailed { account: None },
             AuditEvent::PasswordChanged(account.clone()),
             AuditEvent::AclSet { path: "/a".to_owned() },
-            AuditEvent::BackupStarted { revision: 1 },
+            AuditEvent::BackupStarted { revision: Revision(1) },
             AuditEvent::UserAdded(account.clone()),
             AuditEvent::SetupCompleted(account),
         ];
@@ -225,7 +226,12 @@ mod tests {
             record(&mut state, write("/ordinary"));
         }
         for revision in 0..11_000 {
-            record(&mut state, AuditEvent::RevertFailed { revision });
+            record(
+                &mut state,
+                AuditEvent::RevertFailed {
+                    revision: Revision(revision),
+                },
+            );
         }
         let (kept, ordinary): (Vec<_>, Vec<_>) =
             state.audit_log().partition(|entry| events.contains(&entry.note.event));

@@ -266,7 +266,7 @@ fn nothing_is_held_without_quorum_or_because_of_a_merge() {
     let lease = fixture.connect();
     let provisional = registration("later", lease).received(fixture.now);
 
-    let mut fork = fixture.state.fork(Zxid::of_new_fork(1));
+    let mut fork = fixture.state.fork(State::new_fork_zxid(1));
     fork.apply_command(&provisional, &mut Vec::new());
     assert_eq!(held_in(&fork, SHOP), "");
 

@@ -1,5 +1,7 @@
 //! Tests which lists a subscriber is sent, and when.
 
+use orana_catalog::ListProgress;
+
 use super::*;
 
 #[tokio::test]
@@ -51,7 +53,7 @@ async fn a_slow_subscriber_gets_only_the_newest_list_and_counts_as_behind_until_
             adapter
                 .subscribers(&directories)
                 .iter()
-                .map(|one| one.subscriber.revision == i64::MAX),
+                .map(|one| one.subscriber.progress == ListProgress::Current),
         )
     };
     let provider = TestClient::connect(&adapter, 1).await;

@@ -1,6 +1,7 @@
 //! Server-sent events: the changes of all lists that a session follows, in one response.
 
 use orana_api::client::ResponseBody;
+use orana_core::Revision;
 
 /// Maximum size of an event: a list of 100,000 providers.
 const MAX_EVENT_BYTES: usize = 64 << 20;
@@ -16,7 +17,7 @@ pub(super) struct EventStream {
 pub(super) struct ServerEvent {
     pub(super) topic: String,
     /// The revision of the list.
-    pub(super) id: i64,
+    pub(super) id: Revision,
     /// A JSON document.
     pub(super) data: Vec<u8>,
 }
@@ -83,7 +84,11 @@ impl EventDecoder {
                 }
             }
             if let Some(data) = data {
-                return Some(ServerEvent { topic, id, data });
+                return Some(ServerEvent {
+                    topic,
+                    id: Revision(id),
+                    data,
+                });
             }
         }
     }
@@ -107,7 +112,11 @@ mod tests {
                 id,
                 data: data.into(),
             };
-            assert_eq!(events, [event(7, "{\"a\":1}"), event(8, "{}")], "{size}");
+            assert_eq!(
+                events,
+                [event(Revision(7), "{\"a\":1}"), event(Revision(8), "{}")],
+                "{size}"
+            );
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use orana_api::instances::{InstanceList, InterfaceList, TopicPosition};
 use orana_core::registry::tree;
-use orana_core::{ServiceUrl, UrlPool};
+use orana_core::{Revision, ServiceUrl, UrlPool};
 
 use super::connection::RequestFailure;
 use super::event_stream::ServerEvent;
@@ -95,7 +95,7 @@ pub(super) struct SessionSubscriptions {
     /// By directory.
     lists: WatchList<Arc<str>, DirectoryList>,
     /// The topics of the event stream, with the revision of the last event.
-    topics: BTreeMap<String, Option<i64>>,
+    topics: BTreeMap<String, Option<Revision>>,
     /// The rejections that the server has learned with the request for the event stream.
     reported: BTreeMap<String, TopicPosition>,
     /// Whether the event stream lacks a topic, or `reported` is out of date.
@@ -122,7 +122,7 @@ impl SessionSubscriptions {
     pub(super) fn start_stream(&mut self) -> Vec<u8> {
         self.needs_new_stream = false;
         self.reported = self.rejections();
-        let position = |topic, revision: &Option<i64>| {
+        let position = |topic, revision: &Option<Revision>| {
             let rejected = self.reported.get(topic).cloned();
             rejected.or(revision.map(TopicPosition::Received))
         };
