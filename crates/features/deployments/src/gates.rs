@@ -252,7 +252,7 @@ impl Deployments {
                 .is_none_or(|wanted| *wanted == *subject.namespace);
             if is_wanted {
                 gates.push(Gate {
-                    namespace: subject.namespace.to_string(),
+                    namespace: subject.namespace.clone(),
                     service: subject.service_name(),
                     settings: to_settings(GatePolicy::from_bytes(&subject.key(), record.data)?),
                     held: held.remove(&subject.key().map(str::to_owned)).unwrap_or_default(),

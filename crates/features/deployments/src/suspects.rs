@@ -35,7 +35,7 @@ fn find_suspects(leases: &Leases, services: &[Arc<Service>]) -> Vec<SuspectRegis
                 };
                 let row = Suspect {
                     service: service.id.to_string(),
-                    namespace: service.id.namespace.to_string(),
+                    namespace: service.id.namespace.clone(),
                     address: instance.address.to_string(),
                     cause: match suspicion.cause {
                         orana_state::SuspicionCause::MissedHeartbeats => SuspicionCause::MissedHeartbeats,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
 use orana_api::{Side, TextList};
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 use orana_kernel::events::{EventQuery, StoredEvent};
 use orana_member::wall_time;
 use orana_state::{ChangeOrigin, InstanceEvent};
@@ -60,7 +60,7 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> EventEntry {
         event: describe_event(entry.event),
         origin,
         address: entry.address().to_string(),
-        namespace: entry.client_namespace().to_owned(),
+        namespace: NamespaceId::from_stored(entry.client_namespace()),
         service: percent::decode(name).unwrap_or(name.into()).into_owned(),
         service_id: entry.service_id().to_string(),
         side: if entry.is_consumer() {

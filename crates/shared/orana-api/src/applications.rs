@@ -1,6 +1,6 @@
 //! Applications and addresses: two other ways to group the instances of services.
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -37,7 +37,7 @@ pub struct Application {
     /// Its name.
     pub name: String,
     /// The namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The number of its processes.
     pub instances: usize,
     /// The number of services that it provides.
@@ -92,7 +92,7 @@ pub struct ApplicationInstance {
     #[serde(flatten)]
     pub process: Process,
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its calls in the last complete minute.
     #[serde(flatten)]
     pub calls: CallStatistics,
@@ -175,7 +175,7 @@ pub struct AddressRegistration {
     /// The id of the service.
     pub service: String,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The time until its lease expires without a renewal, if this member knows it.
     pub expires_in_ms: Option<u64>,
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use orana_core::audit::ConfigName;
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 
 /// Displays as its topic, such as `changes:service/public/shop`. The names in a topic are percent-encoded.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum ChangeSubject {
     /// A part of a namespace.
     InNamespace {
         /// The id of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
         /// The part.
         part: NamespacePart,
     },
@@ -71,7 +71,10 @@ impl ChangeSubject {
             _ => return None,
         };
         let namespace = namespace.to_owned();
-        Some(ChangeSubject::InNamespace { namespace, part })
+        Some(ChangeSubject::InNamespace {
+            namespace: NamespaceId::from_stored(&namespace),
+            part,
+        })
     }
 
     fn names(&self) -> Vec<&str> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::AuditEntry;
@@ -221,7 +221,7 @@ pub struct ClientUse {
     /// What the client does with it.
     pub kind: UseKind,
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The name of a service, the data ID of a configuration, or the path of a node; empty for all applications.
     pub name: String,
     /// The group of a service or a configuration.

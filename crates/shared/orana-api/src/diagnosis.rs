@@ -1,6 +1,6 @@
 //! Why a client gets nothing for a name: what it asks for, and what exists under a similar name.
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -11,7 +11,7 @@ use crate::clients::ClientUse;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NearMatch {
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its group in the registry.
     pub group: String,
     /// Its name, `INTERFACE:VERSION:GROUP`, or its data ID.

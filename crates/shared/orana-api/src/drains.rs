@@ -1,6 +1,6 @@
 //! Drains: an address leaves all lists, and the operator learns when it is safe to stop it.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::site_drains::FollowerDrain;
@@ -242,7 +242,7 @@ pub struct DrainedService {
     /// The id of the service.
     pub id: String,
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The number of its instances that are serving now.
     pub serving: usize,
     /// Their number after the drain.

@@ -1,6 +1,6 @@
 //! The event log: when and why instances came, changed and went.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{ExportFormat, ListOptions, ListRequest, Page, PointInTime, Side};
@@ -68,7 +68,7 @@ pub struct EventEntry {
     /// `HOST:PORT`.
     pub address: String,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The name of the service, or the Dubbo interface.
     pub service: String,
     /// The ID of the service, with its version, its groups and its namespace.

@@ -1,6 +1,6 @@
 //! The readiness gate, which keeps a new process out of all instance lists until it is ready.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{TimeSpan, Written};
@@ -95,7 +95,7 @@ pub struct GateList {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Gate {
     /// The ID of the namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// As in [`SetGate`].
     pub service: Option<String>,
     /// How it decides.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
 use crate::Written;
@@ -37,7 +38,7 @@ pub struct InstanceDetails {
     /// The id of the service.
     pub service: String,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Why it is in its state; `null` if that is `up`.
     pub cause: Option<StateCause>,
     /// Nacos' field `enabled`.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::monitor::CallStatistics;
@@ -97,7 +97,7 @@ pub struct ServiceInstance {
     #[serde(flatten)]
     pub process: Process,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its metadata, or the parameters of its URL. Viewers see no secrets.
     pub parameters: BTreeMap<String, String>,
     /// Its calls in the last complete minute.
@@ -124,7 +124,7 @@ pub struct Consumer {
     /// Its host.
     pub address: String,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its application, if it has sent one.
     pub application: Option<String>,
     /// The version of Dubbo in its registration.

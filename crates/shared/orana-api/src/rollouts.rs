@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -390,7 +390,7 @@ pub struct RolloutPolicyList {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NamespaceRolloutPolicy {
     /// The ID of the namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its policy.
     pub policy: RolloutPolicy,
 }

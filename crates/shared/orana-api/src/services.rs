@@ -4,7 +4,7 @@
 //! are the default. A request may also name a Dubbo service as `GROUP/INTERFACE:VERSION`, or by an interface
 //! that only one service has.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::events::EventEntry;
@@ -91,7 +91,7 @@ pub struct Service {
     /// `NAME`, or `NAME@GROUP@NAMESPACE` unless both are the default.
     pub id: String,
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its group in the registry, such as `DEFAULT_GROUP`.
     pub group: String,
     /// Such as `shop`, or `INTERFACE:VERSION:GROUP` for Dubbo.
@@ -337,7 +337,7 @@ pub struct OtherService {
     /// The id of the service.
     pub id: String,
     /// Its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The number of its instances.
     pub providers: usize,
 }

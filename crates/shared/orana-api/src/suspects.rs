@@ -1,6 +1,6 @@
 //! Suspects: instances whose clients may have ended.
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Page;
@@ -24,7 +24,7 @@ pub struct Suspect {
     /// The id of its service.
     pub service: String,
     /// The namespace of its service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// `HOST:PORT`.
     pub address: String,
     /// What the server has seen.

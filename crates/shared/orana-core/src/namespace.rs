@@ -17,7 +17,7 @@ pub const PUBLIC_NAMESPACE: &str = "public";
 const APART_SUFFIX: &str = "@nacos";
 
 /// Identifies a namespace. It compares, hashes and serializes as its name, and cloning it never allocates.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct NamespaceId {
     /// `None` for `public`, so that the most common ID needs neither an allocation nor a shared reference count.
     name: Option<Arc<str>>,
@@ -150,6 +150,12 @@ impl PartialEq<&str> for NamespaceId {
     }
 }
 
+impl PartialEq<String> for NamespaceId {
+    fn eq(&self, other: &String) -> bool {
+        self.as_str() == other
+    }
+}
+
 impl Ord for NamespaceId {
     #[inline]
     fn cmp(&self, other: &NamespaceId) -> Ordering {
@@ -181,6 +187,16 @@ impl fmt::Debug for NamespaceId {
         fmt::Debug::fmt(self.as_str(), formatter)
     }
 }
+
+#[cfg(feature = "schema")]
+impl utoipa::PartialSchema for NamespaceId {
+    fn schema() -> utoipa::openapi::RefOr<utoipa::openapi::Schema> {
+        String::schema()
+    }
+}
+
+#[cfg(feature = "schema")]
+impl utoipa::ToSchema for NamespaceId {}
 
 #[cfg(feature = "serde")]
 impl serde::Serialize for NamespaceId {

@@ -63,7 +63,7 @@ fn events(arguments: EventArgs) -> Result<(), CommandError> {
         let (author, namespaces) = match (&event.instance, &event.change) {
             (Some(entry), _) => (
                 entry.user.as_ref().or(entry.client.as_ref()),
-                vec![entry.namespace.clone()],
+                vec![entry.namespace.to_string()],
             ),
             (_, Some(entry)) => (entry.user.as_ref().or(entry.client.as_ref()), entry.namespaces.clone()),
             _ => (None, Vec::new()),

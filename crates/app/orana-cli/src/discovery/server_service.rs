@@ -104,7 +104,7 @@ impl<'a> ServerServices<'a> {
     pub(crate) fn instances(&self, service: &Service) -> Result<Vec<ServiceInstance>, CommandError> {
         let query = |page| ListInstances {
             id: service.id.clone(),
-            namespace: Some(service.namespace.clone()),
+            namespace: Some(service.namespace.to_string()),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListInstances::default()
@@ -116,7 +116,7 @@ impl<'a> ServerServices<'a> {
     pub(crate) fn consumers(&self, service: &Service) -> Result<Vec<Consumer>, CommandError> {
         let query = |page| ListConsumers {
             id: service.id.clone(),
-            namespace: Some(service.namespace.clone()),
+            namespace: Some(service.namespace.to_string()),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListConsumers::default()
@@ -145,7 +145,7 @@ impl<'a> ServerServices<'a> {
             let mut elsewhere = ServerServices::find(self.server, self.name, None).ok()?.services;
             elsewhere.retain(|service| service.namespace != *namespace && service.providers > 0);
             if !elsewhere.is_empty() {
-                let namespaces = describe_namespaces(elsewhere.iter().map(|service| &service.namespace));
+                let namespaces = describe_namespaces(elsewhere.iter().map(|service| service.namespace.as_str()));
                 return Some(format!(
                     "the service is registered in {namespaces}, which you can select with -n"
                 ));

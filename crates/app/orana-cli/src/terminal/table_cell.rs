@@ -1,7 +1,7 @@
 //! Shows the values of the API in the cells of tables. A missing or empty value is `-`.
 
 use chrono::DateTime;
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 
 /// A value in a table.
 pub(crate) trait TableCell {
@@ -56,7 +56,7 @@ macro_rules! displayed_cells {
         })*
     };
 }
-displayed_cells!(String, bool, u32, u64, usize, f64);
+displayed_cells!(String, NamespaceId, bool, u32, u64, usize, f64);
 
 #[cfg(test)]
 mod tests {

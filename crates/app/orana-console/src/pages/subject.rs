@@ -2,6 +2,7 @@
 //! updated by its periodic reload.
 
 use orana_api::change_subject::{ChangeSubject, NamespacePart};
+use orana_core::NamespaceId;
 use orana_core::audit::ConfigName;
 
 use crate::request::PageRequest;
@@ -35,7 +36,10 @@ fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
         _ => return ChangeSubject::Settings,
     };
     let namespace = namespace.to_owned();
-    ChangeSubject::InNamespace { namespace, part }
+    ChangeSubject::InNamespace {
+        namespace: NamespaceId::from_stored(&namespace),
+        part,
+    }
 }
 
 #[cfg(test)]

@@ -353,8 +353,8 @@ pub(super) mod tests {
         let mut stages = plan_stages(4, &policy);
         stages[0].started_at = Some(at(0));
         Rollout {
-            id: Revision(1),
-            revision: Revision(2),
+            id: orana_core::Revision(1),
+            revision: orana_core::Revision(2),
             config: Default::default(),
             state: RolloutState::Running,
             cause: None,

@@ -11,6 +11,7 @@ use orana_api::rollouts::{
 };
 use orana_api::{Written, message};
 use orana_catalog::{FeatureRecord, Records};
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_state::audit::AuditNote;
 use orana_state::{Area, Record};
@@ -83,7 +84,7 @@ impl Configs {
         for namespace in records.entries::<PolicyRecord>().map(|record| record.name) {
             policies.extend(
                 namespace_policy(&records, namespace)?.map(|policy| NamespaceRolloutPolicy {
-                    namespace: namespace.to_owned(),
+                    namespace: NamespaceId::from_stored(namespace),
                     policy,
                 }),
             );

@@ -21,7 +21,7 @@ fn describe(service: &Service, forecast: &DrainForecast) -> DrainedService {
     let remaining = providers.filter(|provider| provider.is_serving() && !forecast.covers(service, provider));
     DrainedService {
         id: service.id.to_string(),
-        namespace: service.id.namespace.to_string(),
+        namespace: service.id.namespace.clone(),
         serving: service.serving,
         remaining: remaining.count(),
         needs_force: forecast.empties(service),

@@ -40,7 +40,7 @@ impl ServingClusters {
             actual = shorten(&actual)
         );
         Some(NearMatch {
-            namespace: id.namespace.to_string(),
+            namespace: id.namespace.clone(),
             group: id.group.to_string(),
             name: id.short_name().into_owned(),
             service: Some(id.to_string()),

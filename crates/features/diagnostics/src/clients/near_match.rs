@@ -7,6 +7,7 @@ use orana_api::diagnosis::NearMatch;
 use orana_api::{Message, message};
 use orana_catalog::{ConfigId, ServiceId, ServiceKind, View};
 use orana_configs::{is_profile_of, stem};
+use orana_core::NamespaceId;
 
 /// Shorter names, such as `cart` and `card`, differ in one letter by chance.
 const MIN_TYPO_LENGTH: usize = 5;
@@ -189,7 +190,7 @@ impl SimilarName {
     pub(super) fn describe(&self, requested: &RequestedName) -> NearMatch {
         let differences = self.parts.iter().map(|part| explain(*part, requested, &self.name));
         NearMatch {
-            namespace: self.name.namespace().to_owned(),
+            namespace: NamespaceId::from_stored(self.name.namespace()),
             group: self.name.group().to_owned(),
             name: self.name.short_name(),
             service: match &self.name {

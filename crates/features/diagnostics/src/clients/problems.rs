@@ -118,7 +118,7 @@ impl ClientSurvey {
                 let service = row.service.as_ref().unwrap_or(&row.name);
                 let (_, processes) = groups.entry((service, &process.application)).or_insert_with(|| {
                     let problem = OpenProblem {
-                        namespaces: vec![row.namespace.clone()],
+                        namespaces: vec![row.namespace.to_string()],
                         application: process.application.clone(),
                         near_match: row.near_match.clone(),
                         at: row.since,
@@ -140,7 +140,7 @@ impl ClientSurvey {
             for row in self.stale_uses(position, now) {
                 let (_, processes) = groups.entry((subject, &row.namespace)).or_insert_with(|| {
                     let problem = OpenProblem {
-                        namespaces: vec![row.namespace.clone()],
+                        namespaces: vec![row.namespace.to_string()],
                         application: process.application.clone(),
                         reason: Some(row.name.clone()),
                         ..OpenProblem::new(OpenProblemKind::StaleClient, subject)

@@ -9,7 +9,7 @@ use orana_access::{Caller, subject_of_key};
 use orana_api::clients::{ClientUse, UseKind, UseState};
 use orana_catalog::{ConfigId, ListProgress, Records, Service, ServiceId, SubscriptionTarget, View};
 use orana_core::registry::tree;
-use orana_core::{Category, Revision, ServiceKey, percent};
+use orana_core::{Category, NamespaceId, Revision, ServiceKey, percent};
 use orana_kernel::masking::sees_config_secrets;
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, is_registration_node, path};
@@ -80,7 +80,7 @@ pub(super) struct SubjectResolver<'s> {
 pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
     ClientUse {
         kind,
-        namespace: namespace.to_owned(),
+        namespace: NamespaceId::from_stored(namespace),
         name,
         group: None,
         service: None,

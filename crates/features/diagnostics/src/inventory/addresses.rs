@@ -50,7 +50,7 @@ impl Diagnostics {
                 AddressRegistration {
                     process: describe_process(instance, *side, service_health.disabling_rule(instance), now),
                     service: service_health.service.id.to_string(),
-                    namespace: service_health.service.id.namespace.to_string(),
+                    namespace: service_health.service.id.namespace.clone(),
                     expires_in_ms: remaining.map(|time| time.as_millis() as u64),
                 }
             })?;

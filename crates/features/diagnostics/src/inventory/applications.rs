@@ -12,6 +12,7 @@ use orana_api::applications::{
 };
 use orana_api::{Side, message};
 use orana_catalog::{Instance, Service, ServiceKind};
+use orana_core::NamespaceId;
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{may_read_details, services_in};
 use orana_kernel::search_words::SearchWords;
@@ -205,7 +206,7 @@ impl Diagnostics {
                 .pages(&request)
                 .describing(&found, |(key, summary)| Application {
                     name: key.name.to_owned(),
-                    namespace: key.namespace.to_owned(),
+                    namespace: NamespaceId::from_stored(key.namespace),
                     instances: summary.processes().len(),
                     services_provided: summary.services_provided,
                     services_called: summary.services_called,
@@ -263,7 +264,7 @@ impl Diagnostics {
                     let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
                     ApplicationInstance {
                         process: describe_process(instance, *side, rule, now),
-                        namespace: (*namespace).to_owned(),
+                        namespace: NamespaceId::from_stored(namespace),
                         calls: rates.of(&instance.address.to_string()),
                     }
                 })?;

@@ -183,7 +183,7 @@ impl Diagnostics {
         Ok(InstanceDetails {
             process: describe_process(provider, Side::Provider, rule, now),
             service: service.id.to_string(),
-            namespace: service.id.namespace.to_string(),
+            namespace: service.id.namespace.clone(),
             cause,
             enabled: status.is_enabled && cause != Some(StateCause::DisabledByClient),
             healthy: status.is_healthy && cause != Some(StateCause::MissedHeartbeats),

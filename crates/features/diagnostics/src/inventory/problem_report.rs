@@ -10,7 +10,7 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_catalog::{Records, View};
 use orana_configs::{find_rules, open_canary_releases, stopped_rollouts};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_deployments::visible_drains;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
@@ -84,7 +84,7 @@ pub struct ServiceMetrics {
 /// The state of one service.
 pub struct ServiceGauges {
     /// The ID of its namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its group in the registry.
     pub group: String,
     /// Its name, or `INTERFACE:VERSION:GROUP`.
@@ -104,7 +104,7 @@ impl ServiceGauges {
     fn without_instances(problem: &OpenProblem, accounts: &ProblemAccounts) -> ServiceGauges {
         let id = super::problems::parse_service_id(&problem.subject);
         ServiceGauges {
-            namespace: id.namespace.to_string(),
+            namespace: id.namespace.clone(),
             group: id.group.to_string(),
             name: id.short_name().into_owned(),
             instances: 0,
@@ -331,7 +331,7 @@ impl Diagnostics {
             for health in &report.services {
                 let id = &health.service.id;
                 services.push(ServiceGauges {
-                    namespace: id.namespace.to_string(),
+                    namespace: id.namespace.clone(),
                     group: id.group.to_string(),
                     name: id.short_name().into_owned(),
                     instances: health.service.provider_count(),

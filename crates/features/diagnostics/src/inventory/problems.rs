@@ -436,7 +436,7 @@ fn last_departure(service: &Service, sources: &ProblemSources<'_>) -> Option<Tim
 
 fn of_error_jump(jump: &ErrorJump) -> OpenProblem {
     OpenProblem {
-        namespaces: vec![jump.namespace.clone()],
+        namespaces: vec![jump.namespace.to_string()],
         at: Some(jump.since),
         errors: Some(ErrorShares {
             present: jump.error_share,
@@ -494,7 +494,7 @@ fn of_expiries(sources: &ProblemSources<'_>, explained: &BTreeSet<&str>) -> Vec<
             OpenProblemKind::Expired
         };
         Some(OpenProblem {
-            namespaces: vec![newest.namespace.clone()],
+            namespaces: vec![newest.namespace.to_string()],
             count: Some(entries.len()),
             at: Some(newest.at),
             ..OpenProblem::new(kind, host)
@@ -541,7 +541,7 @@ fn of_corrupt_record(record: &CorruptRecord) -> OpenProblem {
 #[cfg(test)]
 mod tests {
 
-    use orana_core::Revision;
+    use orana_core::{NamespaceId, Revision};
     use orana_kernel::fixture::view_of;
     use orana_traffic::RuleEvaluation;
 
@@ -554,7 +554,7 @@ mod tests {
             event,
             origin: EventOrigin::Cluster,
             address: address.to_owned(),
-            namespace: "public".to_owned(),
+            namespace: NamespaceId::public(),
             service: "a.B".to_owned(),
             service_id: "a.B::".to_owned(),
             side,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
 use orana_api::{MASK, Protocol, Side};
 use orana_catalog::{DisabledCause, Health, Instance, Service, describe_health, describe_protocol_kind};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::masking::is_secret_entry;
 use orana_state::ClientProtocol;
 
@@ -111,7 +111,7 @@ pub(super) fn describe_consumer(service: &Service, consumer: orana_catalog::Cons
         let primary = instance.primary();
         return Some(Consumer {
             address: instance.address.to_string(),
-            namespace,
+            namespace: NamespaceId::from_stored(&namespace),
             application: unless_empty(instance.application()).or(label.application),
             release: unless_empty(instance.release()),
             client_version: label.version,
@@ -125,7 +125,7 @@ pub(super) fn describe_consumer(service: &Service, consumer: orana_catalog::Cons
     let subscriber = consumer.subscriber?;
     Some(Consumer {
         address: subscriber.address.ip().to_canonical().to_string(),
-        namespace,
+        namespace: NamespaceId::from_stored(&namespace),
         application: label.application,
         release: None,
         client_version: label.version,

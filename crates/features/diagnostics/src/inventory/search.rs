@@ -233,7 +233,7 @@ impl Diagnostics {
             .filter(|entry| entry.service == name);
         let services = BTreeSet::from_iter(named.map(|entry| (entry.service_id, entry.namespace)));
         let hits = services.into_iter().map(|(id, namespace)| SearchHit {
-            namespace: Some(namespace),
+            namespace: Some(namespace.to_string()),
             ..hit(SearchHitKind::FormerService, id)
         });
         hits.collect()

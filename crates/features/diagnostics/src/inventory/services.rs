@@ -85,7 +85,7 @@ pub(super) fn describe(service_health: &ServiceHealth, caller: &Caller, rates: &
     let calls = calls_of(service, rates);
     api::Service {
         id: id.to_string(),
-        namespace: id.namespace.to_string(),
+        namespace: id.namespace.clone(),
         group: id.group.to_string(),
         name: id.short_name().into_owned(),
         kind: describe_kind(service.kind),
@@ -266,7 +266,7 @@ impl Diagnostics {
         elsewhere.retain(|other| other.id != service.id && other.provider_count() > 0);
         let elsewhere = elsewhere.iter().map(|other| OtherService {
             id: other.id.to_string(),
-            namespace: other.id.namespace.to_string(),
+            namespace: other.id.namespace.clone(),
             providers: other.provider_count(),
         });
         Ok(ServiceDetails {

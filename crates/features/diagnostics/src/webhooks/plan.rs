@@ -264,6 +264,7 @@ impl WebhookProgress {
 mod tests {
     use orana_api::diagnosis::NearMatch;
     use orana_api::message;
+    use orana_core::NamespaceId;
 
     use super::*;
 
@@ -370,7 +371,7 @@ mod tests {
     #[test]
     fn a_target_with_namespaces_learns_no_name_of_another_namespace() {
         let near_match = NearMatch {
-            namespace: "blue".to_owned(),
+            namespace: NamespaceId::from_stored("blue"),
             group: "G".to_owned(),
             name: "pay".to_owned(),
             service: None,

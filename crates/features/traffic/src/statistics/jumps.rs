@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_catalog::Service;
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::lookup::services_in;
 use orana_member::wall_time;
 
@@ -33,7 +33,7 @@ pub struct ErrorJump {
     /// The id of the service.
     pub service: String,
     /// The namespace of the service.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// `None` if several methods fail. The shares are then those of these methods together.
     pub method: Option<String>,
     /// From 0 to 1.
@@ -102,7 +102,7 @@ fn describe(service: &Service, methods: &[(String, MethodJump)]) -> ErrorJump {
     }
     ErrorJump {
         service: service.id.to_string(),
-        namespace: service.id.namespace.to_string(),
+        namespace: service.id.namespace.clone(),
         method: match methods {
             [(only, _)] => Some(only.clone()),
             _ => None,

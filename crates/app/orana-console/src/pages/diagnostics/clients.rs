@@ -215,7 +215,7 @@ pub(super) fn near_match_page(near_match: &NearMatch) -> Link {
     match &near_match.service {
         Some(service) => Link::service(service),
         None => Link::config(&ConfigName {
-            namespace: near_match.namespace.clone(),
+            namespace: near_match.namespace.to_string(),
             group: near_match.group.clone(),
             data_id: near_match.name.clone(),
         }),
@@ -338,7 +338,7 @@ impl ClientTemplate<'_> {
             (_, Some(service), Some(address)) => Link::new("/instances").segment(service).segment(address),
             (_, Some(service), None) => Link::service(service),
             (UseKind::Listens, ..) => Link::config(&ConfigName {
-                namespace: row.namespace.clone(),
+                namespace: row.namespace.to_string(),
                 group: row.group.clone().unwrap_or_default(),
                 data_id: row.name.clone(),
             }),

@@ -354,7 +354,7 @@ impl TimelineTemplate<'_> {
 mod tests {
     use orana_api::Side;
     use orana_api::events::{EventKind, EventOrigin};
-    use orana_core::Revision;
+    use orana_core::{NamespaceId, Revision};
 
     use super::*;
 
@@ -366,7 +366,7 @@ mod tests {
             event: EventKind::Expired,
             origin: EventOrigin::Cluster,
             address: format!("h:{second}"),
-            namespace: "public".to_owned(),
+            namespace: NamespaceId::public(),
             service: service.to_owned(),
             service_id: service.to_owned(),
             side: Side::Provider,

@@ -83,7 +83,7 @@ impl<'s> Crashes<'s> {
         let Some(last) = crashes.clone().max_by_key(|entry| entry.at) else {
             return problem;
         };
-        problem.namespaces = vec![last.namespace.clone()];
+        problem.namespaces = vec![last.namespace.to_string()];
         problem.at = Some(last.at);
         problem.cause = Some(message!(
             FaultLastLost,
@@ -166,7 +166,7 @@ fn of_group(group: &[&OpenProblem], sources: &ProblemSources<'_>) -> (OpenProble
     let crashes = sources.crashes.iter().filter(|entry| {
         is_local_provider(entry)
             && is_crash(entry)
-            && first.namespaces.contains(&entry.namespace)
+            && first.namespaces.iter().any(|one| entry.namespace == *one)
             && period.contains(&Some(entry.at))
     });
     let crashes = Vec::from_iter(crashes);
