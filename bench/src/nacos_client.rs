@@ -97,7 +97,7 @@ impl NacosClient {
     }
 
     /// Fails unless the server stores a configuration and returns it.
-    pub(crate) async fn check_configuration_is_stored(&mut self) -> Result<()> {
+    pub(crate) async fn check_config_is_stored(&mut self) -> Result<()> {
         let target = "/nacos/v1/cs/configs?group=bench&dataId=ready";
         self.request(Method::POST, &format!("{target}&content=yes")).await?;
         let content = self.request(Method::GET, target).await?;

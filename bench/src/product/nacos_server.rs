@@ -63,10 +63,7 @@ pub(super) fn rnacos_version() -> Result<String> {
 
 async fn probe(address: SocketAddr) -> Result<()> {
     TcpStream::connect(grpc_address(address)).await?;
-    NacosClient::connect(address)
-        .await?
-        .check_configuration_is_stored()
-        .await
+    NacosClient::connect(address).await?.check_config_is_stored().await
 }
 
 fn orana_for_nacos_command(address: SocketAddr) -> Result<Command> {

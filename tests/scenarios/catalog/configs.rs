@@ -56,7 +56,7 @@ fn create_read_only(clients: &ProtocolClients, group: &str, key: &str, text: &st
 }
 
 #[tier(basic)]
-fn nacos_and_the_api_have_one_configuration_and_one_history() {
+fn nacos_and_the_api_have_one_config_and_one_history() {
     with_server("one-history", |clients| {
         ensure!(publish(clients, "", "G", "a___b", "first")? == 200);
         ensure!(
@@ -91,7 +91,7 @@ fn nacos_and_the_api_have_one_configuration_and_one_history() {
 }
 
 #[tier(basic)]
-fn a_text_that_looks_like_dubbo_metadata_never_hides_a_configuration() {
+fn a_text_that_looks_like_dubbo_metadata_never_hides_a_config() {
     with_server("no-shadow", |clients| {
         // Dubbo's revisions are hexadecimal, as the second group is.
         for group in ["G", "beef"] {

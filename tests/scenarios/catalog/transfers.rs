@@ -146,7 +146,7 @@ fn an_import_reports_what_it_leaves_out_and_takes_rules_and_thousands_of_files()
 }
 
 #[tier(basic)]
-fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_configuration() {
+fn an_import_removes_a_wrapping_folder_and_takes_no_metadata_for_a_config() {
     run_scenario("transfers-wrapped", 0, |scenario| {
         let (_cluster, api) = start(scenario)?;
         let metadata = "metadata:\n- {dataId: a, group: G, type: json}\n";

@@ -17,7 +17,7 @@ const LOOKUP: &str = "LOOKUP orders";
 const READ_RETRIES: &str = "CONFIG client.tm.commitRetryCount";
 
 #[tier(interop, upstream)]
-fn coordinators_and_configuration_are_found_through_zookeeper() {
+fn coordinators_and_config_are_found_through_zookeeper() {
     run_scenario("seata-zookeeper", 2, |scenario| {
         let mut server = SharedServer::start(scenario)?;
         let tree = TreeClient::new(server.address())?;
@@ -47,7 +47,7 @@ fn coordinators_and_configuration_are_found_through_zookeeper() {
 }
 
 #[tier(interop)]
-fn coordinators_and_configuration_are_found_through_nacos() {
+fn coordinators_and_config_are_found_through_nacos() {
     run_scenario("seata-nacos", 2, |scenario| {
         let (_server, background_instances) = BackgroundInstances::with_server(scenario)?;
         background_instances.publish("SEATA_GROUP", "seata.properties", &properties("default", 1))?;

@@ -39,7 +39,7 @@ fn the_zookeeper_source_follows_its_node_across_a_restart() {
 }
 
 #[tier(interop)]
-fn the_sources_for_nacos_and_zookeeper_follow_one_configuration() {
+fn the_sources_for_nacos_and_zookeeper_follow_one_config() {
     run_scenario("sentinel-nacos", 2, |scenario| {
         let (mut server, background_instances) = BackgroundInstances::with_server(scenario)?;
         let group = "SENTINEL_GROUP";

@@ -60,7 +60,7 @@ fn it_finds_instances_without_their_metadata_if_it_does_not_register() {
 }
 
 #[tier(interop, upstream)]
-fn it_follows_its_configuration_and_stays_registered_across_a_restart() {
+fn it_follows_its_config_and_stays_registered_across_a_restart() {
     run_scenario("spring-zookeeper-configuration", 1, |scenario| {
         let mut server = SharedServer::start(scenario)?;
         let tree = TreeClient::new(server.address())?;

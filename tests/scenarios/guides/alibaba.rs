@@ -10,7 +10,7 @@ pub(super) const PAGE: &str = "docs/guides/spring-cloud-alibaba.md";
 const SECURED_PAGE: &str = "docs/guides/secured-cluster.md";
 
 #[tier(interop)]
-fn the_application_registers_and_follows_its_configuration() {
+fn the_application_registers_and_follows_its_config() {
     run_scenario("guide-alibaba", 1, |scenario| {
         let page = ManualPage::read(PAGE)?;
         let mut reader = GuideReader::with_settings(scenario, &[("dev", "true")])?;

@@ -464,8 +464,8 @@ fn configs_and_instances_of_nacos_are_copied() {
         }
         let namespace = [("customNamespaceId", "dev"), ("namespaceName", "Development")];
         request("POST", "/nacos/v1/console/namespaces", &namespace)?;
-        let configuration = [("tenant", "dev"), ("group", "G"), ("dataId", "key"), ("content", "dev")];
-        request("POST", "/nacos/v1/cs/configs", &configuration)?;
+        let config = [("tenant", "dev"), ("group", "G"), ("dataId", "key"), ("content", "dev")];
+        request("POST", "/nacos/v1/cs/configs", &config)?;
         for (service, ip, is_ephemeral) in [("cart", "10.0.0.1", "true"), ("database", "10.0.0.2", "false")] {
             let metadata = r#"{"zone":"a"}"#;
             let instance = [
@@ -488,8 +488,8 @@ fn configs_and_instances_of_nacos_are_copied() {
         // A namespace, 152 configurations, and the persistent instance.
         ensure_contains(&summary, ": 154 created, 0 updated, 0 removed, 0 unchanged, 1 live")?;
         let read = |path: &str| orana.http_request("GET", path, "");
-        let configuration = read("/nacos/v1/cs/configs?dataId=key-149&group=DEFAULT_GROUP")?;
-        ensure!(configuration == "a=1 + ü&", "{configuration}");
+        let config = read("/nacos/v1/cs/configs?dataId=key-149&group=DEFAULT_GROUP")?;
+        ensure!(config == "a=1 + ü&", "{config}");
         ensure!(
             read("/nacos/v1/cs/configs?dataId=key&group=G&tenant=dev")? == "dev",
             "another namespace"

@@ -111,7 +111,7 @@ fn an_undo_restores_the_whole_version_of_any_size() {
 }
 
 #[tier(basic)]
-fn nacos_and_the_api_share_one_configuration_and_one_history() {
+fn nacos_and_the_api_share_one_config_and_one_history() {
     run_scenario("truth-history", 0, |scenario| {
         let registry = Registry::start(scenario, &[])?;
         registry
@@ -457,7 +457,7 @@ fn a_change_and_the_events_keep_to_their_namespace() {
 }
 
 #[tier(basic)]
-fn operators_see_and_can_end_a_canary_release_that_has_no_configuration() {
+fn operators_see_and_can_end_a_canary_release_that_has_no_config() {
     run_scenario("truth-canary", 0, |scenario| {
         let Registry { api, nacos, .. } = &Registry::start(scenario, &[])?;
         let config = "/nacos/v1/cs/configs?group=G&dataId=cart";

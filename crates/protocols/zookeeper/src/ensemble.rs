@@ -69,7 +69,7 @@ impl EnsembleReport {
     }
 
     /// The lines that `conf` has only for members of an ensemble.
-    pub(crate) fn configuration(&self) -> String {
+    pub(crate) fn config(&self) -> String {
         let members: Vec<_> = self.members.iter().map(ensemble_member).collect();
         let own = members.iter().find(|member| member.id == self.status.member.0);
         let port = own.and_then(|own| own.peer_address.rsplit_once(':'));
@@ -191,8 +191,8 @@ mod tests {
     }
 
     #[test]
-    fn the_configuration_names_all_members() {
-        let text = report("leader", true).configuration();
+    fn the_config_names_all_members() {
+        let text = report("leader", true).config();
         assert!(
             text.contains("\nelectionPort=7711\nquorumPort=7711\npeerType=0\nmembership: \n"),
             "{text}"

@@ -74,7 +74,7 @@ impl FourLetterReport<'_> {
             "stat" => self.server(&format!("Clients:\n{}\n", self.connections(false))),
             "cons" => format!("{}\n", self.connections(true)),
             "mntr" => self.monitor(),
-            "conf" => self.configuration(),
+            "conf" => self.config(),
             "envi" => environment(),
             "dump" => dump::render(self.adapter, &self.open_connections()),
             "wchs" => self.watch_summary(),
@@ -247,13 +247,13 @@ impl FourLetterReport<'_> {
         text
     }
 
-    fn configuration(&self) -> String {
+    fn config(&self) -> String {
         let config = &self.adapter.config;
         let disk = self.adapter.member.status().disk;
         let port = self.connection.local_port;
         let ensemble = self.ensemble();
         let (id, membership) = ensemble.map_or((0, String::new()), |ensemble| {
-            (server_id(ensemble.status.member.0), ensemble.configuration())
+            (server_id(ensemble.status.member.0), ensemble.config())
         });
         format!(
             "clientPort={port}\nsecureClientPort=-1\ndataDir={dir}\ndataDirSize={}\ndataLogDir={dir}\ndataLogSize={}\n\

@@ -18,7 +18,7 @@ use orana_routing::filter::{CustomFilter, FilterContext};
 use orana_rpc::ServiceDefinition;
 
 pub use self::status::ApplicationStatus;
-use crate::config::{Configuration, EndpointConfig, Layers, Settings};
+use crate::config::{EndpointConfig, LayeredConfig, Layers, Settings};
 use crate::consumer::Consumer;
 use crate::extension::{Filter, custom_filter};
 use crate::governance::RuleObserver;
@@ -51,7 +51,7 @@ pub struct Application {
     monitor: Option<Arc<MonitorLink>>,
     /// Observes the rule documents that references and services read.
     pub(crate) rule_observer: RuleObserver,
-    configuration: Arc<ArcSwap<Configuration>>,
+    layered_config: Arc<ArcSwap<LayeredConfig>>,
     remote_config: Option<Arc<RemoteConfig>>,
 }
 
@@ -75,7 +75,7 @@ impl Application {
             trace_exporter: None,
             monitor: None,
             rule_observer: RuleObserver::default(),
-            configuration: Arc::default(),
+            layered_config: Arc::default(),
             remote_config: None,
         }
     }
@@ -88,11 +88,11 @@ impl Application {
     /// An invalid value, with its file and line or variable: a value of the wrong type, an address that
     /// is not a URL.
     pub fn configure(mut self, layers: Layers) -> Result<Application, SetupError> {
-        let configuration = Configuration::load(layers)?;
-        for warning in configuration.warnings() {
+        let layered_config = LayeredConfig::load(layers)?;
+        for warning in layered_config.warnings() {
             tracing::warn!(application = &*self.name, "{warning}");
         }
-        let settings = configuration.monitor();
+        let settings = layered_config.monitor();
         if let Some(address) = settings
             .text("protocol")
             .filter(|name| *name == monitor::REGISTRY)
@@ -108,7 +108,7 @@ impl Application {
                 interval.unwrap_or(monitor::DEFAULT_INTERVAL),
             )));
         }
-        self.configuration = Arc::new(ArcSwap::from_pointee(configuration));
+        self.layered_config = Arc::new(ArcSwap::from_pointee(layered_config));
         self.apply_configured_name();
         self.check_configured_addresses()?;
         Ok(self)
@@ -133,7 +133,7 @@ impl Application {
         if let Some(url) = self.explicit_config_center()? {
             address_check::check_config_center(&url)?;
         }
-        match self.configuration().metadata_reports()?.first() {
+        match self.layered_config().metadata_reports()?.first() {
             Some(report) if self.metadata_report_url.is_none() => address_check::check_metadata_report(&report.url),
             _ => Ok(()),
         }
@@ -164,9 +164,9 @@ impl Application {
         let config_center = ConfigCenter::builder(&url)
             .build()
             .map_err(|error| registry_error(format!("config center {}", url.address()), error))?;
-        let configuration = Arc::clone(&application.configuration);
+        let layered_config = Arc::clone(&application.layered_config);
         let remote_config =
-            RemoteConfig::start(config_center, Arc::clone(&application.name), layers, configuration).await?;
+            RemoteConfig::start(config_center, Arc::clone(&application.name), layers, layered_config).await?;
         application.remote_config = Some(Arc::new(remote_config));
         application.apply_configured_name();
         Ok(application)
@@ -174,8 +174,11 @@ impl Application {
 
     /// Replaces the name if a source that is stronger than code sets another one.
     fn apply_configured_name(&mut self) {
-        let configuration = self.configuration.load();
-        let name: Option<Arc<str>> = configuration.application(Some(&*self.name)).text("name").map(Arc::from);
+        let layered_config = self.layered_config.load();
+        let name: Option<Arc<str>> = layered_config
+            .application(Some(&*self.name))
+            .text("name")
+            .map(Arc::from);
         if let Some(name) = name {
             self.name = name;
         }
@@ -396,15 +399,15 @@ impl Application {
     }
 
     /// The current configuration, without settings from code.
-    pub(crate) fn configuration(&self) -> Arc<Configuration> {
-        self.configuration.load_full()
+    pub(crate) fn layered_config(&self) -> Arc<LayeredConfig> {
+        self.layered_config.load_full()
     }
 
     /// The method names of an interface. Warns of settings for methods that it does not have.
     pub(crate) fn method_names<'d>(&self, definition: &'d ServiceDefinition) -> Vec<&'d str> {
         let methods: Vec<&str> = definition.methods.iter().map(|method| &*method.name).collect();
         let interface = &*definition.interface;
-        for warning in self.configuration().unknown_methods(interface, &methods) {
+        for warning in self.layered_config().unknown_methods(interface, &methods) {
             tracing::warn!(service = interface, "{warning}");
         }
         methods
@@ -415,7 +418,7 @@ impl Application {
         if let Some(url) = &self.config_center_url {
             return Ok(Some(url.clone()));
         }
-        let config_centers = self.configuration().config_centers()?;
+        let config_centers = self.layered_config().config_centers()?;
         Ok(config_centers.into_iter().next().map(|config_center| config_center.url))
     }
 
@@ -462,8 +465,8 @@ impl Application {
 
     /// All registries, in the order in which they were added.
     fn endpoints(&self) -> SetupResult<Vec<EndpointConfig>> {
-        let configuration = self.configuration();
-        let endpoints = configuration.registries_for(&self.parameters, &self.registry_urls);
+        let layered_config = self.layered_config();
+        let endpoints = layered_config.registries_for(&self.parameters, &self.registry_urls);
         Ok(endpoints?)
     }
 
@@ -505,9 +508,9 @@ impl Application {
         endpoints: impl Iterator<Item = &'a EndpointConfig>,
         side: ServiceSide,
     ) -> SetupResult<Vec<(ServiceUrl, Registry)>> {
-        let configured = self.configuration().metadata_reports()?;
-        let of_configuration = || Some(configured.first()?.url.full_text());
-        let metadata_report = self.metadata_report_url.clone().or_else(of_configuration);
+        let configured = self.layered_config().metadata_reports()?;
+        let of_config = || Some(configured.first()?.url.full_text());
+        let metadata_report = self.metadata_report_url.clone().or_else(of_config);
         let mut opened = Vec::new();
         for endpoint in endpoints {
             let urls = registry_urls(&endpoint.url, side);

@@ -30,11 +30,11 @@
 
 mod attribute;
 mod check;
-mod configuration;
 mod endpoint;
 mod error;
 mod key;
 mod layer;
+mod layered_config;
 mod layers;
 mod origin;
 mod parameter_types;
@@ -52,9 +52,9 @@ mod warning;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::configuration::{CodeSettings, Configuration};
 pub(crate) use self::endpoint::{EndpointConfig, NOT_AVAILABLE, UNESCAPED_PASSWORD, has_cut_password};
 pub use self::error::ConfigError;
+pub(crate) use self::layered_config::{CodeSettings, LayeredConfig};
 pub use self::layers::Layers;
 pub use self::origin::{ExternalScope, Origin};
 pub(crate) use self::parameter_types::check_parameters;

@@ -162,7 +162,7 @@ impl Consumer {
         if self.tls_connector.is_some() {
             return Ok(());
         }
-        if let Some(tls) = ClientTls::configured(&self.application.configuration().ssl())? {
+        if let Some(tls) = ClientTls::configured(&self.application.layered_config().ssl())? {
             let connector = Arc::clone(self.configured_connector.get_or_init(|| tls.into_connector()));
             self.encrypt_with(connector);
         }
@@ -524,7 +524,7 @@ impl<C> ReferenceBuilder<C> {
         };
         let methods = application.method_names(definition);
         let settings = application
-            .configuration()
+            .layered_config()
             .reference(&definition.interface, &methods, &code);
         settings.check(&methods)?;
         let text = |key: &str| settings.text(key).filter(|text| !text.is_empty()).map(str::to_owned);

@@ -158,11 +158,11 @@ impl ProviderBuilder {
     /// # Errors
     /// A setting is invalid, the port is taken, or no registry accepts a service.
     pub async fn start(self) -> Result<Provider, SetupError> {
-        let configuration = self.application.configuration();
-        let (protocol, listen, protocol_config) = self.listen_address(configuration.protocols())?;
+        let layered_config = self.application.layered_config();
+        let (protocol, listen, protocol_config) = self.listen_address(layered_config.protocols())?;
         let tls = match self.tls.clone() {
             Some(tls) => Some(tls),
-            None => ServerTls::configured(&configuration.ssl())?,
+            None => ServerTls::configured(&layered_config.ssl())?,
         };
         let tls = tls.map(ServerTls::into_policy).transpose()?;
         let mut parameters = self.parameters.clone();
@@ -214,7 +214,7 @@ impl ProviderBuilder {
             services,
             stop_limit: self
                 .stop_limit
-                .or_else(|| server_options::shutdown_timeout(&configuration))
+                .or_else(|| server_options::shutdown_timeout(&layered_config))
                 .unwrap_or(DEFAULT_STOP_LIMIT),
         };
         if let Err(error) = registered {
@@ -332,8 +332,8 @@ fn select_protocol(
 ) -> SetupResult<Protocol> {
     let Some(scheme) = scheme else {
         let is_configured = |protocol: &Protocol| configured.iter().any(|config| config.name == protocol.scheme());
-        let of_configuration = Protocol::ALL.into_iter().find(is_configured);
-        return Ok(selected.or(of_configuration).unwrap_or_default());
+        let of_config = Protocol::ALL.into_iter().find(is_configured);
+        return Ok(selected.or(of_config).unwrap_or_default());
     };
     let Some(of_scheme) = Protocol::ALL.into_iter().find(|protocol| protocol.scheme() == scheme) else {
         let message = format!("cannot listen with `{scheme}://`; use `dubbo://` or `tri://`");

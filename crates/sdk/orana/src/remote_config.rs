@@ -8,7 +8,7 @@ use orana_discovery::config_center::{ConfigCenter, ConfigSubscription};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::application::registry_error;
-use crate::config::{Configuration, ExternalScope, Layers};
+use crate::config::{ExternalScope, LayeredConfig, Layers};
 use crate::setup_error::SetupResult;
 
 /// The key of both documents.
@@ -37,7 +37,7 @@ impl RemoteConfig {
         config_center: ConfigCenter,
         application: Arc<str>,
         layers: Layers,
-        configuration: Arc<ArcSwap<Configuration>>,
+        layered_config: Arc<ArcSwap<LayeredConfig>>,
     ) -> SetupResult<RemoteConfig> {
         let center_error = |error| registry_error(format!("config center {}", config_center.address()), error);
         let subscribe = |group| config_center.subscribe(group, PROPERTIES);
@@ -48,7 +48,7 @@ impl RemoteConfig {
             own: subscribe(&application).await.map_err(center_error)?,
             application,
         };
-        configuration.store(Arc::new(properties.load()?));
+        layered_config.store(Arc::new(properties.load()?));
         let task = tokio::spawn(async move {
             loop {
                 let changed = tokio::select! {
@@ -60,7 +60,7 @@ impl RemoteConfig {
                 }
                 match properties.load() {
                     Ok(loaded) => {
-                        configuration.store(Arc::new(loaded));
+                        layered_config.store(Arc::new(loaded));
                         tracing::info!(
                             config_center = properties.address,
                             "configuration changed; it applies to references and services created from now on"
@@ -81,7 +81,7 @@ impl RemoteConfig {
 }
 
 impl RemoteProperties {
-    fn load(&self) -> SetupResult<Configuration> {
+    fn load(&self) -> SetupResult<LayeredConfig> {
         let properties = [
             (ExternalScope::Global, "dubbo", &self.global),
             (ExternalScope::Application, &*self.application, &self.own),
@@ -93,10 +93,10 @@ impl RemoteProperties {
                 layers = layers.external(scope, &place, &text)?;
             }
         }
-        let configuration = Configuration::load(layers)?;
-        for warning in configuration.warnings() {
+        let layered_config = LayeredConfig::load(layers)?;
+        for warning in layered_config.warnings() {
             tracing::warn!(application = &*self.application, "{warning}");
         }
-        Ok(configuration)
+        Ok(layered_config)
     }
 }

@@ -110,12 +110,12 @@ fn answer(method: &str, target: &str, form: &str, backend: u16) -> Result<(u16, 
         return Ok((403, r#"{"status":403,"error":"Forbidden"}"#.to_owned()));
     }
     // These are names of version 1, which Orana would accept.
-    let is_configuration = path == "/nacos/v3/admin/cs/config";
-    if has("namespaceId=") || (is_configuration && !query.contains("groupName=") && !form.contains("groupName=")) {
+    let is_config = path == "/nacos/v3/admin/cs/config";
+    if has("namespaceId=") || (is_config && !query.contains("groupName=") && !form.contains("groupName=")) {
         return Ok((400, r#"{"code":10000,"message":"parameter missing"}"#.to_owned()));
     }
     let (status, mut response) = http::request(backend, method, target, http::FORM, form)?;
-    if is_configuration {
+    if is_config {
         response = response.replace(CIPHERTEXT, "decrypted");
     }
     Ok((status, response))

@@ -71,7 +71,7 @@ fn printed_settings_have_their_origins() {
 }
 
 #[test]
-fn an_invalid_configuration_exits_with_code_two_and_a_solution() {
+fn an_invalid_config_exits_with_code_two_and_a_solution() {
     for (name, file, variables, arguments, expected) in [
         (
             "file",

@@ -376,7 +376,7 @@ fn session_limits_in_ticks_follow_the_tick_time() {
 }
 
 #[test]
-fn the_printed_configuration_can_be_loaded_again() {
+fn the_printed_config_can_be_loaded_again() {
     let mut sources = flag("tick-time", "1500ms");
     sources.flags.push(("four-letter-words".into(), "ruok,stat".into()));
     sources.flags.push(("data".into(), "a \"quoted\" dir".into()));

@@ -95,7 +95,7 @@ fn a_node_is_found_in_both_spellings() {
 }
 
 #[test]
-fn a_metadata_document_never_hides_a_configuration() {
+fn a_metadata_document_never_hides_a_config() {
     let document = r#"{"app":"bank.yaml","revision":"7a","services":{}}"#;
     let id = id("public", "7a", "bank.yaml");
     let mut fixture = Fixture::default();
@@ -171,7 +171,7 @@ fn a_publication_writes_only_a_change_of_the_expected_text() {
 }
 
 #[test]
-fn a_corrupt_record_is_an_error_and_no_missing_configuration() {
+fn a_corrupt_record_is_an_error_and_no_missing_config() {
     let mut fixture = Fixture::default();
     let id = id("dev", "G", "k");
     fixture.apply(CommandAction::WriteRecord(RecordWrite::new(

@@ -178,7 +178,7 @@ async fn a_text_is_replaced_only_if_it_is_the_expected_one() {
 }
 
 #[tokio::test]
-async fn attributes_releases_and_history_belong_to_a_configuration() {
+async fn attributes_releases_and_history_belong_to_a_config() {
     let dir = tempfile::tempdir().expect("a directory");
     let service = service(dir.path()).await;
     for id in [id("", "g", "d"), id("other", "g", "d")] {

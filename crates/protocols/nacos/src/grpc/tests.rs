@@ -413,7 +413,7 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
 }
 
 #[tokio::test]
-async fn a_changed_configuration_is_pushed_with_the_key_of_the_client() {
+async fn a_changed_config_is_pushed_with_the_key_of_the_client() {
     let dir = tempfile::tempdir().expect("a directory");
     let adapter = adapter(dir.path()).await;
     let [mut old, mut new] = [

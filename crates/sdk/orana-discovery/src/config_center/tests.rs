@@ -277,7 +277,7 @@ async fn an_unknown_scheme_is_reported_with_the_supported_ones() {
 }
 
 #[test]
-fn a_registry_is_also_a_configuration_center_if_supported_and_not_disabled() {
+fn a_registry_is_also_a_config_center_if_supported_and_not_disabled() {
     let of = |text: &str| ConfigCenter::url_from_registry(&ServiceUrl::parse(text).unwrap());
     assert_eq!(of("zookeeper://h:2181").unwrap().protocol(), Some("zookeeper"));
     assert_eq!(of("memory://name").unwrap().protocol(), Some("memory"));

@@ -9,7 +9,7 @@ use orana_routing::configurator::ServiceSide;
 
 use super::parameter_check::{self, Finding};
 use super::registry_error;
-use crate::config::{Configuration, NOT_AVAILABLE, UNESCAPED_PASSWORD, check_parameters, has_cut_password};
+use crate::config::{LayeredConfig, NOT_AVAILABLE, UNESCAPED_PASSWORD, check_parameters, has_cut_password};
 use crate::register_mode;
 use crate::setup_error::{SetupError, SetupResult};
 
@@ -20,7 +20,7 @@ pub(super) fn check_registry_text(text: &str, backends: &RegistryBackends) -> Se
             check_scheme(address, "registry")?;
         }
     }
-    for endpoint in Configuration::default().registries(&[text.to_owned()])? {
+    for endpoint in LayeredConfig::default().registries(&[text.to_owned()])? {
         check_registry(&endpoint.url, backends)?;
     }
     Ok(())

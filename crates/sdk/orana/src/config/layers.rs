@@ -16,7 +16,7 @@ use super::source::{self, SourceEntry, TextFormat};
 /// applications, settings in code, and [files](Layers::file). This is Dubbo's order
 /// (`Environment.getPrefixedConfiguration`).
 #[derive(Clone, Default)]
-#[must_use = "layers become a `Configuration`"]
+#[must_use = "layers become a `LayeredConfig`"]
 pub struct Layers {
     layers: Vec<ConfigLayer>,
     external_filter: Option<fn(&str) -> bool>,

@@ -173,7 +173,7 @@ pub(crate) fn check_parameters(address: &ServiceUrl) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::{CodeSettings, Configuration, Layers};
+    use crate::config::{CodeSettings, LayeredConfig, Layers};
 
     fn reference(layers: Layers, code: &[(String, String)]) -> Result<(), ConfigError> {
         let code = CodeSettings {
@@ -181,7 +181,7 @@ mod tests {
             defaults: &[],
             interface: code,
         };
-        Configuration::load(layers)?
+        LayeredConfig::load(layers)?
             .reference("a.B", &["say"], &code)
             .check(&["say"])
     }
@@ -213,7 +213,7 @@ mod tests {
             "dubbo.registry.address=zookeeper://h\ndubbo.registry.accepts=-rest",
         ] {
             let layers = Layers::new().file("dubbo.properties", lines).unwrap();
-            let registries = Configuration::load(layers).unwrap().registries(&[]).unwrap();
+            let registries = LayeredConfig::load(layers).unwrap().registries(&[]).unwrap();
             assert_eq!(check_parameters(&registries[0].url), Ok(()), "{lines}");
         }
     }

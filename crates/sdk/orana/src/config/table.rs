@@ -199,7 +199,7 @@ pub(super) const REPEATABLE_SECTIONS: &[&ConfigSection] = &[
 ];
 
 /// Keys that belong to no section: Dubbo looks them up by their full name.
-/// [`Configuration::property`](super::Configuration::property) returns them.
+/// [`LayeredConfig::property`](super::Configuration::property) returns them.
 pub(super) const STANDALONE_KEYS: &[(&str, AttributeType)] = &[
     ("dubbo.application.migration.step", AttributeType::MigrationStep),
     ("dubbo.application.migration.threshold", AttributeType::Ratio),

@@ -14,12 +14,12 @@ use super::*;
 
 const FILE: &str = "dubbo.properties";
 
-fn load(file: &str) -> Configuration {
-    Configuration::load(Layers::new().file(FILE, file).unwrap()).unwrap()
+fn load(file: &str) -> LayeredConfig {
+    LayeredConfig::load(Layers::new().file(FILE, file).unwrap()).unwrap()
 }
 
 fn rejected(layers: Layers) -> String {
-    Configuration::load(layers).unwrap_err().to_string()
+    LayeredConfig::load(layers).unwrap_err().to_string()
 }
 
 fn file(text: &str) -> Layers {
@@ -32,8 +32,8 @@ fn pairs(said: &[(&str, &str)]) -> Vec<(String, String)> {
         .collect()
 }
 
-fn reference(configuration: &Configuration) -> Settings {
-    configuration.reference("org.example.Greeter", &["say", "sayHello"], &CodeSettings::default())
+fn reference(layered_config: &LayeredConfig) -> Settings {
+    layered_config.reference("org.example.Greeter", &["say", "sayHello"], &CodeSettings::default())
 }
 
 fn value(settings: &Settings, key: &str) -> String {
@@ -43,8 +43,8 @@ fn value(settings: &Settings, key: &str) -> String {
         .unwrap_or_default()
 }
 
-fn warnings(configuration: &Configuration) -> Vec<String> {
-    configuration.warnings().iter().map(ToString::to_string).collect()
+fn warnings(layered_config: &LayeredConfig) -> Vec<String> {
+    layered_config.warnings().iter().map(ToString::to_string).collect()
 }
 
 fn urls(endpoints: &[EndpointConfig]) -> Vec<String> {

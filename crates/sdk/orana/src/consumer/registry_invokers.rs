@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::ReferenceBuilder;
 use crate::application::{describe_scope, registry_error};
-use crate::config::{Configuration, check_parameters};
+use crate::config::{LayeredConfig, check_parameters};
 use crate::governance::{ConsumerRules, DirectoryUpdater, MergedRegistries, RegistrationKind};
 use crate::register_mode;
 use crate::registry_invoker::RegistryInvoker;
@@ -122,7 +122,7 @@ impl<C> ReferenceBuilder<C> {
                         true => RegistrationKind::Application,
                         false => RegistrationKind::Interface,
                     }),
-                migration_settings(url, &application.configuration()),
+                migration_settings(url, &application.layered_config()),
                 u32::try_from(RandomState::new().hash_one(()) % 100).unwrap_or_default(),
             ),
         );
@@ -231,9 +231,9 @@ fn provider_scope(registry: &ServiceUrl) -> String {
 }
 
 /// How this program selects among several kinds of registrations, without a rule.
-fn migration_settings(url: &ServiceUrl, configuration: &Configuration) -> MigrationSettings {
+fn migration_settings(url: &ServiceUrl, layered_config: &LayeredConfig) -> MigrationSettings {
     let parameter = |key| url.parameter(key).filter(|value| !value.is_empty());
-    let property = |key| configuration.property(key).map(|(value, _)| value);
+    let property = |key| layered_config.property(key).map(|(value, _)| value);
     let step = parameter("migration.step")
         .or_else(|| property("dubbo.application.migration.step"))
         .or_else(|| property("dubbo.application.service-discovery.migration"));

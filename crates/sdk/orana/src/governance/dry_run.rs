@@ -17,7 +17,7 @@ use orana_wire::hessian::Value;
 
 use super::{ActiveOverrides, CodeRules, ConsumerRules, RuleChange, RuleDocumentKind};
 use crate::Result;
-use crate::config::{CodeSettings, ConfigError, Configuration, ExternalScope, Layers, Settings};
+use crate::config::{CodeSettings, ConfigError, ExternalScope, LayeredConfig, Layers, Settings};
 use crate::explain::OfflineConnector;
 
 /// The directory opens no connections, so only a stalled runtime reaches this limit.
@@ -63,7 +63,7 @@ impl SampleCall<'_> {
         ] {
             layers = layers.external(scope, "dubbo.properties", text.unwrap_or_default())?;
         }
-        Ok(Configuration::load(layers)?.reference(service.interface(), &[], &CodeSettings::default()))
+        Ok(LayeredConfig::load(layers)?.reference(service.interface(), &[], &CodeSettings::default()))
     }
 }
 

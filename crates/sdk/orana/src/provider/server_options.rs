@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orana_rpc::dubbo::ServerOptions;
 
-use crate::config::{Configuration, Origin, Settings};
+use crate::config::{LayeredConfig, Origin, Settings};
 
 /// The largest length that a frame header can hold.
 const MAX_FRAME_SIZE: usize = i32::MAX as usize;
@@ -37,8 +37,8 @@ pub(super) fn from_settings<'a>(
 }
 
 /// The shutdown timeout (`dubbo.service.shutdown.wait`, in milliseconds).
-pub(super) fn shutdown_timeout(configuration: &Configuration) -> Option<Duration> {
-    let (program_options, _) = configuration.property("dubbo.service.shutdown.wait")?;
+pub(super) fn shutdown_timeout(layered_config: &LayeredConfig) -> Option<Duration> {
+    let (program_options, _) = layered_config.property("dubbo.service.shutdown.wait")?;
     program_options.parse().ok().map(Duration::from_millis)
 }
 
@@ -53,12 +53,12 @@ mod tests {
 
     fn limited_beside(program_options: Option<&ServerOptions>, lines: &str) -> (ServerOptions, Option<Duration>) {
         let layers = Layers::new().file("dubbo.properties", lines).unwrap();
-        let configuration = Configuration::load(layers).unwrap();
+        let layered_config = LayeredConfig::load(layers).unwrap();
         let services =
-            ["a.A", "a.B"].map(|interface| configuration.service(interface, &[], None, &CodeSettings::default()));
+            ["a.A", "a.B"].map(|interface| layered_config.service(interface, &[], None, &CodeSettings::default()));
         (
             from_settings(program_options, services.iter()),
-            shutdown_timeout(&configuration),
+            shutdown_timeout(&layered_config),
         )
     }
 
@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn connection_limit_and_shutdown_timeout_are_read_from_the_configuration() {
+    fn connection_limit_and_shutdown_timeout_are_read_from_the_config() {
         let (server, stopping) = limited("dubbo.provider.accepts=9\ndubbo.service.shutdown.wait=1500");
         assert_eq!(
             (server.max_connections, stopping),

@@ -234,8 +234,8 @@ impl ServiceSet {
             defaults: &self.parameters,
             interface: &code_settings,
         };
-        let configuration = self.application.configuration();
-        let settings = configuration.service(&definition.interface, &methods, self.protocol.as_ref(), &code);
+        let layered_config = self.application.layered_config();
+        let settings = layered_config.service(&definition.interface, &methods, self.protocol.as_ref(), &code);
         settings.check(&methods)?;
         Ok(settings)
     }

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_id_has_only_characters_that_nacos_allows() {
+    fn a_config_id_has_only_characters_that_nacos_allows() {
         assert_eq!(
             config_name("com.a.B$C:1.0.0:g.condition-router"),
             "com.a.B___C:1.0.0:g.condition-router"

@@ -71,7 +71,7 @@ impl NacosRegistry {
         import: &mut PolledImport<'_>,
     ) -> Result<(), CommandError> {
         let mut documents = Vec::new();
-        let responses = join_all(batch.iter().map(|listed| source.configuration(listed))).await;
+        let responses = join_all(batch.iter().map(|listed| source.config(listed))).await;
         for (listed, response) in batch.iter().zip(responses) {
             match unless_unreachable(response)? {
                 Ok(document) => documents.extend(document),
@@ -178,7 +178,7 @@ fn unless_unreachable<T>(result: Result<T, CommandError>) -> Result<Result<T, St
 }
 
 fn config_times(id: &DocumentId, md5: &str, times: DocumentTimes) -> Option<ConfigTimes> {
-    let DocumentId::Configuration { namespace, group, key } = id else {
+    let DocumentId::Config { namespace, group, key } = id else {
         return None;
     };
     Some(ConfigTimes {

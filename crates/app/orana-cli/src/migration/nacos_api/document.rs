@@ -20,7 +20,7 @@ const INSTANCE_V1: &str = "/nacos/v1/ns/instance";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DocumentId {
     Namespace(String),
-    Configuration {
+    Config {
         namespace: String,
         group: String,
         key: String,
@@ -72,7 +72,7 @@ impl fmt::Display for DocumentId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [kind, parts @ ..] = match self {
             DocumentId::Namespace(id) => ["namespace", id, "", "", ""].map(str::to_owned),
-            DocumentId::Configuration { namespace, group, key } => {
+            DocumentId::Config { namespace, group, key } => {
                 ["configuration", namespace, group, key, ""].map(str::to_owned)
             }
             DocumentId::Instance {
@@ -98,7 +98,7 @@ impl DocumentId {
         let [kind, namespace, group, name, port] = <[String; 5]>::try_from(parts?).ok()?;
         Some(match &*kind {
             "namespace" => DocumentId::Namespace(namespace),
-            "configuration" => DocumentId::Configuration {
+            "configuration" => DocumentId::Config {
                 namespace,
                 group,
                 key: name,
@@ -126,7 +126,7 @@ impl DocumentId {
     pub(crate) fn namespace(&self) -> &str {
         match self {
             DocumentId::Namespace(namespace)
-            | DocumentId::Configuration { namespace, .. }
+            | DocumentId::Config { namespace, .. }
             | DocumentId::Instance { namespace, .. } => namespace,
         }
     }
@@ -139,7 +139,7 @@ impl DocumentId {
         };
         match self {
             DocumentId::Namespace(id) => format!("/{}", public(id)),
-            DocumentId::Configuration { namespace, group, key } => format!("/{}/{group}/{key}", public(namespace)),
+            DocumentId::Config { namespace, group, key } => format!("/{}/{group}/{key}", public(namespace)),
             DocumentId::Instance {
                 namespace,
                 service,
@@ -164,10 +164,10 @@ impl DocumentId {
                 ("namespace", namespace),
             ]),
             (DocumentId::Namespace(_), ApiVersion::V3) => fields([("namespaceId", namespace)]),
-            (DocumentId::Configuration { group, key, .. }, ApiVersion::V1) => {
+            (DocumentId::Config { group, key, .. }, ApiVersion::V1) => {
                 fields([("tenant", namespace), ("group", group), ("dataId", key)])
             }
-            (DocumentId::Configuration { group, key, .. }, ApiVersion::V3) => {
+            (DocumentId::Config { group, key, .. }, ApiVersion::V3) => {
                 fields([("namespaceId", namespace), ("groupName", group), ("dataId", key)])
             }
             (DocumentId::Instance { service, ip, port, .. }, _) => {
@@ -192,8 +192,8 @@ impl DocumentId {
         match (self, version) {
             (DocumentId::Namespace(_), ApiVersion::V1) => NAMESPACES_V1,
             (DocumentId::Namespace(_), ApiVersion::V3) => "/nacos/v3/admin/core/namespace",
-            (DocumentId::Configuration { .. }, ApiVersion::V1) => CONFIGS_V1,
-            (DocumentId::Configuration { .. }, ApiVersion::V3) => CONFIGS_V3,
+            (DocumentId::Config { .. }, ApiVersion::V1) => CONFIGS_V1,
+            (DocumentId::Config { .. }, ApiVersion::V3) => CONFIGS_V3,
             (DocumentId::Instance { .. }, ApiVersion::V1) => INSTANCE_V1,
             (DocumentId::Instance { .. }, ApiVersion::V3) => "/nacos/v3/admin/ns/instance",
         }
@@ -266,7 +266,7 @@ impl NacosDocument {
     }
 
     /// `None` if it has no text.
-    pub(super) fn configuration(id: DocumentId, details: ConfigDetails) -> Option<NacosDocument> {
+    pub(super) fn config(id: DocumentId, details: ConfigDetails) -> Option<NacosDocument> {
         let text = details.content?;
         let times = DocumentTimes {
             created_at: details.create_time,
@@ -295,7 +295,7 @@ impl NacosDocument {
             content: Some(text.to_owned()),
             ..ConfigDetails::default()
         };
-        NacosDocument::configuration(id, details).unwrap()
+        NacosDocument::config(id, details).unwrap()
     }
 
     /// A persistent instance.

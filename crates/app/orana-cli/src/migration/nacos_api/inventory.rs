@@ -69,7 +69,7 @@ impl<'a> ConfigPages<'a> {
         let is_last = rows.is_empty() || found.pages_available.unwrap_or(1) <= page;
         self.next = (!is_last).then_some(page + 1);
         let listed = rows.into_iter().map(|row| ListedConfig {
-            id: DocumentId::Configuration {
+            id: DocumentId::Config {
                 namespace: self.namespace.to_owned(),
                 group: row.group.clone(),
                 key: row.data_id.clone(),
@@ -116,12 +116,12 @@ impl NacosApi {
     }
 
     /// Reads what the list leaves out. `None` if the configuration was deleted since, or has no text.
-    pub(crate) async fn configuration(&self, listed: &ListedConfig) -> Result<Option<NacosDocument>, CommandError> {
+    pub(crate) async fn config(&self, listed: &ListedConfig) -> Result<Option<NacosDocument>, CommandError> {
         let details = match self.version {
             ApiVersion::V1 => Some(self.details_v1(listed).await?),
             ApiVersion::V3 => self.details_v3(&listed.id).await?,
         };
-        Ok(details.and_then(|details| NacosDocument::configuration(listed.id.clone(), details)))
+        Ok(details.and_then(|details| NacosDocument::config(listed.id.clone(), details)))
     }
 
     async fn details_v1(&self, listed: &ListedConfig) -> Result<ConfigDetails, CommandError> {

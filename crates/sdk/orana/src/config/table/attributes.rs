@@ -212,7 +212,7 @@ pub(super) const APPLICATION: &[Attribute] = &[
     text("metadata-type").as_written(),
     flag("register-consumer"),
     text("repository"),
-    // Parameters of all registries, see `Configuration::registries`.
+    // Parameters of all registries, see `LayeredConfig::registries`.
     flag("enable-file-cache").local(),
     text("register-mode").local(),
     flag("enable-empty-protection").local(),

@@ -22,13 +22,13 @@ fn attributes_become_the_same_url_parameters_as_in_dubbo() {
     assert!(!settings.flag_or("check", true));
     assert_eq!(settings.text("url"), Some("dubbo://h:1"));
 
-    let configuration = load(
+    let layered_config = load(
         "dubbo.service.org.example.Greeter.filter=tps\ndubbo.service.org.example.Greeter.prefer-serialization=hessian2\n\
          dubbo.service.org.example.Greeter.token=true\ndubbo.provider.threads=9\ndubbo.protocol.keep-alive=true\n\
          dubbo.service.org.example.Greeter.parameters=[{a:1},{b.c:2}]\n",
     );
-    let protocol = configuration.protocols();
-    let settings = configuration.service("org.example.Greeter", &[], protocol.first(), &CodeSettings::default());
+    let protocol = layered_config.protocols();
+    let settings = layered_config.service("org.example.Greeter", &[], protocol.first(), &CodeSettings::default());
     assert_eq!(
         settings.parameters().collect::<Vec<_>>(),
         [
@@ -45,16 +45,16 @@ fn attributes_become_the_same_url_parameters_as_in_dubbo() {
 
 #[test]
 fn attributes_of_orana_work_like_those_of_dubbo() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.consumer.outlier=true\ndubbo.consumer.retry-budget=20\n\
          dubbo.reference.org.example.Greeter.say.circuitbreaker=true\n\
          dubbo.reference.org.example.Greeter.say.circuitbreaker-slow-time=50\n\
          dubbo.service.org.example.Greeter.say.tps=5\ndubbo.provider.adaptive-service=true\n\
          dubbo.provider.adaptive-service-most=90\n",
     );
-    assert_eq!(warnings(&configuration), [""; 0]);
+    assert_eq!(warnings(&layered_config), [""; 0]);
     assert_eq!(
-        reference(&configuration).parameters().collect::<Vec<_>>(),
+        reference(&layered_config).parameters().collect::<Vec<_>>(),
         [
             ("outlier", "true"),
             ("retry.budget", "20"),
@@ -62,7 +62,7 @@ fn attributes_of_orana_work_like_those_of_dubbo() {
             ("say.circuitbreaker.slow.time", "50"),
         ]
     );
-    let service = configuration.service("org.example.Greeter", &[], None, &CodeSettings::default());
+    let service = layered_config.service("org.example.Greeter", &[], None, &CodeSettings::default());
     assert_eq!(
         service.parameters().collect::<Vec<_>>(),
         [
@@ -76,9 +76,13 @@ fn attributes_of_orana_work_like_those_of_dubbo() {
 #[test]
 fn all_spellings_of_a_key_are_equal() {
     for key in ["qos-port", "qosPort", "qos_port", "QOS_PORT", "qos.port"] {
-        let configuration = load(&format!("dubbo.application.{key}=22222"));
-        assert_eq!(configuration.application(None).number("qos-port"), Some(22222), "{key}");
-        assert!(matches!(configuration.warnings(), [ConfigWarning::NoEffect { .. }]));
+        let layered_config = load(&format!("dubbo.application.{key}=22222"));
+        assert_eq!(
+            layered_config.application(None).number("qos-port"),
+            Some(22222),
+            "{key}"
+        );
+        assert!(matches!(layered_config.warnings(), [ConfigWarning::NoEffect { .. }]));
     }
     assert_eq!(
         load("Dubbo.Application.name=x").application(None).text("name"),
@@ -88,9 +92,9 @@ fn all_spellings_of_a_key_are_equal() {
         ("DUBBO_CONFIG_CENTER_ADDRESS", "zookeeper://h:1"),
         ("dubbo_application_name", "x"),
     ]));
-    let configuration = Configuration::load(layers).unwrap();
-    assert_eq!(configuration.config_centers().unwrap().len(), 1);
-    assert_eq!(configuration.application(None).text("name"), Some("x"));
+    let layered_config = LayeredConfig::load(layers).unwrap();
+    assert_eq!(layered_config.config_centers().unwrap().len(), 1);
+    assert_eq!(layered_config.application(None).text("name"), Some("x"));
 }
 
 #[test]
@@ -106,23 +110,23 @@ fn typed_values_are_read() {
 
 #[test]
 fn the_application_name_comes_from_the_strongest_source() {
-    let configuration = Configuration::load(file("dubbo.application.name=file")).unwrap();
-    assert_eq!(configuration.application(None).text("name"), Some("file"));
-    assert_eq!(configuration.application(Some("code")).text("name"), Some("code"));
-    let configuration = Configuration::load(Layers::new().property("dubbo.application.name", "flag")).unwrap();
-    assert_eq!(configuration.application(Some("code")).text("name"), Some("flag"));
+    let layered_config = LayeredConfig::load(file("dubbo.application.name=file")).unwrap();
+    assert_eq!(layered_config.application(None).text("name"), Some("file"));
+    assert_eq!(layered_config.application(Some("code")).text("name"), Some("code"));
+    let layered_config = LayeredConfig::load(Layers::new().property("dubbo.application.name", "flag")).unwrap();
+    assert_eq!(layered_config.application(Some("code")).text("name"), Some("flag"));
 }
 
 #[test]
 fn a_standalone_key_is_found_by_its_full_name() {
     let layers = file("dubbo.service.shutdown.wait=5000").environment(pairs(&[("DUBBO_LABELS", "region=x")]));
-    let configuration = Configuration::load(layers).unwrap();
-    let (value, origin) = configuration.property("dubbo.service.shutdown.wait").unwrap();
+    let layered_config = LayeredConfig::load(layers).unwrap();
+    let (value, origin) = layered_config.property("dubbo.service.shutdown.wait").unwrap();
     assert_eq!(
         (value, &*origin.to_string()),
         ("5000", "dubbo.properties:1: dubbo.service.shutdown.wait")
     );
-    assert_eq!(configuration.property("dubbo.labels").unwrap().0, "region=x");
-    assert_eq!(configuration.property("dubbo.env.keys"), None);
-    assert!(matches!(configuration.warnings(), [ConfigWarning::NoEffect { given, .. }] if given == "DUBBO_LABELS"));
+    assert_eq!(layered_config.property("dubbo.labels").unwrap().0, "region=x");
+    assert_eq!(layered_config.property("dubbo.env.keys"), None);
+    assert!(matches!(layered_config.warnings(), [ConfigWarning::NoEffect { given, .. }] if given == "DUBBO_LABELS"));
 }

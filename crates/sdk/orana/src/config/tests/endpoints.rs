@@ -4,13 +4,13 @@ use super::*;
 
 #[test]
 fn a_registry_is_an_address_with_its_settings() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.registry.address=zookeeper://10.0.0.1:2181?timeout=1&backup=10.0.0.2:2181\ndubbo.registry.timeout=2\n\
          dubbo.registry.group=g\ndubbo.registry.username=me\ndubbo.registry.password=tell\ndubbo.registry.parameters.recovery-grace=9\n\
          dubbo.registry.extraKeys=a\ndubbo.application.enable-file-cache=false\n",
     );
     assert_eq!(
-        urls(&configuration.registries(&[]).unwrap()),
+        urls(&layered_config.registries(&[]).unwrap()),
         [
             "zookeeper://me:tell@10.0.0.1:2181?backup=10.0.0.2:2181&extra-keys=a&file-cache=false&group=g&recovery-grace=9&timeout=1"
         ]
@@ -19,10 +19,10 @@ fn a_registry_is_an_address_with_its_settings() {
 
 #[test]
 fn protocol_and_port_can_be_set_separately_from_the_address() {
-    let configuration =
+    let layered_config =
         load("dubbo.registry.address=a,b:1, c\ndubbo.registry.protocol=zookeeper\ndubbo.registry.port=2181\n");
     assert_eq!(
-        urls(&configuration.registries(&[]).unwrap()),
+        urls(&layered_config.registries(&[]).unwrap()),
         ["zookeeper://a:2181?backup=b:1,c"]
     );
     let two = load("dubbo.registry.address=zookeeper://a:1 ; nacos://b:2 | N/A");
@@ -33,11 +33,11 @@ fn protocol_and_port_can_be_set_separately_from_the_address() {
 
 #[test]
 fn registries_with_identifiers_disable_the_one_without() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.registries.b.address=zookeeper://b:1\ndubbo.registries.a.address=zookeeper://a:1\ndubbo.registries.a.zone=east\n\
          dubbo.registries.a.default=false\ndubbo.registry.address=zookeeper://c:1\n",
     );
-    let registries = configuration.registries(&[]).unwrap();
+    let registries = layered_config.registries(&[]).unwrap();
     assert_eq!(urls(&registries), ["zookeeper://b:1", "zookeeper://a:1?zone=east"]);
     assert_eq!(
         registries
@@ -47,13 +47,13 @@ fn registries_with_identifiers_disable_the_one_without() {
         [(Some("b"), true), (Some("a"), false)]
     );
     assert_eq!(
-        warnings(&configuration),
+        warnings(&layered_config),
         [
             "`dubbo.registry.address` (dubbo.properties:5: dubbo.registry.address) has no effect: other entries of this section have \
           identifiers; only those are used"
         ]
     );
-    let overridden = Configuration::load(
+    let overridden = LayeredConfig::load(
         file("dubbo.registries.a.address=zookeeper://a:1")
             .environment(pairs(&[("DUBBO_REGISTRIES_A_ADDRESS", "zookeeper://z:1")])),
     );
@@ -68,7 +68,7 @@ fn a_registry_in_code_is_stronger_than_files_and_weaker_than_properties() {
         urls(&in_file.registries(&code).unwrap()),
         ["zookeeper://code:1?timeout=5"]
     );
-    let property = Configuration::load(Layers::new().property("dubbo.registry.address", "zookeeper://flag:1")).unwrap();
+    let property = LayeredConfig::load(Layers::new().property("dubbo.registry.address", "zookeeper://flag:1")).unwrap();
     assert_eq!(urls(&property.registries(&code).unwrap()), ["zookeeper://flag:1"]);
     let with_identifier = load("dubbo.registries.a.address=zookeeper://a:1");
     assert_eq!(
@@ -81,20 +81,20 @@ fn a_registry_in_code_is_stronger_than_files_and_weaker_than_properties() {
 }
 
 #[test]
-fn configuration_centers_and_metadata_reports_are_recognized() {
-    let configuration = load(
+fn config_centers_and_metadata_reports_are_recognized() {
+    let layered_config = load(
         "dubbo.config-center.address=zookeeper://h:1\ndubbo.config-center.namespace=dev\ndubbo.config-center.config-file=x\n\
          dubbo.metadata-report.address=zookeeper://m:1\ndubbo.metadata-report.sync-report=true\ndubbo.monitor.address=registry\n",
     );
     assert_eq!(
-        urls(&configuration.config_centers().unwrap()),
+        urls(&layered_config.config_centers().unwrap()),
         ["zookeeper://h:1?config-file=x&namespace=dev"]
     );
     assert_eq!(
-        urls(&configuration.metadata_reports().unwrap()),
+        urls(&layered_config.metadata_reports().unwrap()),
         ["zookeeper://m:1?sync-report=true"]
     );
-    assert!(format!("{:?}", configuration.warnings()).contains("sync-report"));
+    assert!(format!("{:?}", layered_config.warnings()).contains("sync-report"));
 }
 
 #[test]

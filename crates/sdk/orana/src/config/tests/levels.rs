@@ -24,7 +24,7 @@ fn code_for_a_reference_beats_a_property_for_the_consumer() {
         interface: &code,
         ..CodeSettings::default()
     };
-    let settings = Configuration::load(layers)
+    let settings = LayeredConfig::load(layers)
         .unwrap()
         .reference("org.example.Greeter", &[], &said);
     assert_eq!(value(&settings, "timeout"), "2 (code)");
@@ -38,7 +38,7 @@ fn a_setting_for_all_references_is_weaker_than_code_for_one() {
         interface: &code,
         ..CodeSettings::default()
     };
-    let settings = Configuration::load(layers)
+    let settings = LayeredConfig::load(layers)
         .unwrap()
         .reference("org.example.Greeter", &[], &said);
     assert_eq!(settings.text("timeout"), Some("2"));
@@ -79,9 +79,9 @@ fn a_service_beats_its_protocol_which_beats_the_provider() {
         "dubbo.provider.accesslog=3",
     ];
     for (index, expected) in ["1", "2", "3"].into_iter().enumerate() {
-        let configuration = load(&lines[index..].join("\n"));
-        let protocols = configuration.protocols();
-        let settings = configuration.service("org.example.Greeter", &[], protocols.first(), &CodeSettings::default());
+        let layered_config = load(&lines[index..].join("\n"));
+        let protocols = layered_config.protocols();
+        let settings = layered_config.service("org.example.Greeter", &[], protocols.first(), &CodeSettings::default());
         assert_eq!(settings.text("accesslog"), Some(expected));
     }
 }

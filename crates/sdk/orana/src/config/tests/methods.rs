@@ -4,12 +4,12 @@ use super::*;
 
 #[test]
 fn a_method_has_its_own_settings() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.reference.org.example.Greeter.say.timeout=5\ndubbo.reference.org.example.Greeter.say.parameters.x.y=z\n\
          dubbo.reference.org.example.Greeter.say.0.callback=true\ndubbo.reference.org.example.Greeter.hear.retry=false\n\
          dubbo.reference.org.example.Greeter.see.retry=true\n",
     );
-    let settings = configuration.reference("org.example.Greeter", &[], &CodeSettings::default());
+    let settings = layered_config.reference("org.example.Greeter", &[], &CodeSettings::default());
     let parameters: Vec<_> = settings.parameters().collect();
     assert_eq!(
         parameters,
@@ -24,18 +24,18 @@ fn a_method_has_its_own_settings() {
 
 #[test]
 fn settings_of_one_interface_do_not_apply_to_another() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.reference.Greeter.timeout=1\ndubbo.reference.org.example.Greeter.Inner.timeout=2\n\
          dubbo.reference.org.example.Greeters.timeout=3\ndubbo.reference.org.example.timeout=4\n",
     );
-    assert_eq!(reference(&configuration), Settings::default());
+    assert_eq!(reference(&layered_config), Settings::default());
     assert_eq!(
-        configuration
+        layered_config
             .reference("Greeter", &[], &CodeSettings::default())
             .text("timeout"),
         Some("1")
     );
-    assert!(configuration.warnings().is_empty());
+    assert!(layered_config.warnings().is_empty());
 }
 
 #[test]
@@ -57,19 +57,19 @@ fn a_variable_can_name_a_known_method() {
         ("DUBBO_CONSUMER_RETRIES", "1"),
         ("dubbo.consumer.actives", "9"),
     ]));
-    let configuration = Configuration::load(layers).unwrap();
+    let layered_config = LayeredConfig::load(layers).unwrap();
     assert_eq!(
-        reference(&configuration).parameters().collect::<Vec<_>>(),
+        reference(&layered_config).parameters().collect::<Vec<_>>(),
         [("actives", "9"), ("retries", "1"), ("sayHello.timeout", "5")]
     );
-    assert!(warnings(&configuration).is_empty(), "{:?}", warnings(&configuration));
+    assert!(warnings(&layered_config).is_empty(), "{:?}", warnings(&layered_config));
 }
 
 #[test]
 fn an_unknown_method_is_reported() {
-    let configuration =
+    let layered_config =
         load("dubbo.reference.org.example.Greeter.sya.timeout=5\ndubbo.service.org.example.Greeter.say.executes=1");
-    let reported: Vec<_> = configuration
+    let reported: Vec<_> = layered_config
         .unknown_methods("org.example.Greeter", &["say", "hear"])
         .iter()
         .map(ToString::to_string)
@@ -81,5 +81,5 @@ fn an_unknown_method_is_reported() {
              unknown method of the interface; did you mean `say`?"
         ]
     );
-    assert!(configuration.unknown_methods("org.example.Greeter", &[]).is_empty());
+    assert!(layered_config.unknown_methods("org.example.Greeter", &[]).is_empty());
 }

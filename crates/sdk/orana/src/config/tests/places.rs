@@ -42,8 +42,8 @@ fn properties_beat_variables_which_beat_the_config_center_code_and_files() {
             interface: &code,
             ..CodeSettings::default()
         };
-        let configuration = Configuration::load(layers).unwrap();
-        value(&configuration.reference("org.example.Greeter", &[], &said), "timeout")
+        let layered_config = LayeredConfig::load(layers).unwrap();
+        value(&layered_config.reference("org.example.Greeter", &[], &said), "timeout")
     };
     assert_eq!(found(0), "1 (property dubbo.reference.org.example.Greeter.timeout)");
     assert_eq!(found(1), "2 (variable DUBBO_REFERENCE_ORG_EXAMPLE_GREETER_TIMEOUT)");
@@ -66,9 +66,9 @@ fn properties_beat_variables_which_beat_the_config_center_code_and_files() {
 #[test]
 fn a_blank_value_counts_as_absent() {
     let layers = file("dubbo.consumer.timeout=7").property("dubbo.consumer.timeout", " ");
-    let configuration = Configuration::load(layers).unwrap();
+    let layered_config = LayeredConfig::load(layers).unwrap();
     assert_eq!(
-        value(&reference(&configuration), "timeout"),
+        value(&reference(&layered_config), "timeout"),
         "7 (dubbo.properties:1: dubbo.consumer.timeout)"
     );
 }
@@ -77,7 +77,7 @@ fn a_blank_value_counts_as_absent() {
 fn the_later_of_two_files_or_lines_wins() {
     let layers = file("dubbo.consumer.timeout=1\ndubbo.consumer.timeout=2\ndubbo.consumer.retries=1");
     let layers = layers.file("b.toml", "[dubbo.consumer]\nretries = 3").unwrap();
-    let settings = reference(&Configuration::load(layers).unwrap());
+    let settings = reference(&LayeredConfig::load(layers).unwrap());
     assert_eq!(
         value(&settings, "timeout"),
         "2 (dubbo.properties:2: dubbo.consumer.timeout)"
@@ -88,7 +88,7 @@ fn the_later_of_two_files_or_lines_wins() {
 #[test]
 fn all_file_formats_have_the_same_meaning() {
     let said = |layers: Layers| {
-        let settings = reference(&Configuration::load(layers).unwrap());
+        let settings = reference(&LayeredConfig::load(layers).unwrap());
         settings
             .parameters()
             .map(|(key, value)| format!("{key}={value}"))
@@ -111,7 +111,7 @@ fn the_files_of_a_directory_are_read_strongest_first() {
     let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
     let name = || {
         let layers = Layers::new().read_files(directory.path()).unwrap();
-        Configuration::load(layers)
+        LayeredConfig::load(layers)
             .unwrap()
             .application(None)
             .text("name")

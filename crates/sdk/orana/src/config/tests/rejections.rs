@@ -10,17 +10,20 @@ fn placeholders_are_replaced_from_all_sources() {
         file("zk=file\ndubbo.registry.address=zookeeper://${zk}:${ZK_PORT:2181}\ndubbo.consumer.timeout=${slow}\n")
             .environment(pairs(&[("slow", "9")]))
             .property("zk", "flag");
-    let configuration = Configuration::load(layers).unwrap();
-    assert_eq!(urls(&configuration.registries(&[]).unwrap()), ["zookeeper://flag:2181"]);
-    assert_eq!(reference(&configuration).text("timeout"), Some("9"));
+    let layered_config = LayeredConfig::load(layers).unwrap();
+    assert_eq!(
+        urls(&layered_config.registries(&[]).unwrap()),
+        ["zookeeper://flag:2181"]
+    );
+    assert_eq!(reference(&layered_config).text("timeout"), Some("9"));
 }
 
 #[test]
 fn a_placeholder_without_a_value_is_reported() {
-    let configuration = load("dubbo.application.owner=${name}\nunused=${other}");
-    assert_eq!(configuration.application(None).text("owner"), Some("${name}"));
+    let layered_config = load("dubbo.application.owner=${name}\nunused=${other}");
+    assert_eq!(layered_config.application(None).text("owner"), Some("${name}"));
     assert_eq!(
-        warnings(&configuration),
+        warnings(&layered_config),
         [
             "`dubbo.application.owner` (dubbo.properties:1: dubbo.application.owner) refers to `name`, which has no value and no default"
         ]
@@ -76,13 +79,13 @@ fn secrets_are_never_printed() {
                 dubbo.service.org.example.Greeter.token=tell\ndubbo.consumer.parameters.access-key=tell\n";
     let layers = file(text);
     assert!(!format!("{layers:?}").contains("tell"));
-    let configuration = Configuration::load(layers).unwrap();
-    let registries = configuration.registries(&[]).unwrap();
-    let service = configuration.service("org.example.Greeter", &[], None, &CodeSettings::default());
+    let layered_config = LayeredConfig::load(layers).unwrap();
+    let registries = layered_config.registries(&[]).unwrap();
+    let service = layered_config.service("org.example.Greeter", &[], None, &CodeSettings::default());
     let printed = format!(
-        "{configuration:?} {registries:?} {:?} {:?} {service:?}",
+        "{layered_config:?} {registries:?} {:?} {:?} {service:?}",
         registries[0].settings,
-        reference(&configuration)
+        reference(&layered_config)
     );
     assert!(!printed.contains("tell"), "{printed}");
     assert!(printed.contains("***@h:1"), "{printed}");
@@ -99,11 +102,11 @@ proptest! {
         let text = lines.join("\n");
         let pairs = lines.iter().filter_map(|line| line.split_once('=')).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let Ok(layers) = Layers::new().environment(pairs).file(FILE, &text) else { return Ok(()) };
-        match Configuration::load(layers) {
-            Ok(configuration) => {
-                let settings = configuration.reference("a.B", &["say"], &CodeSettings::default());
-                let service = configuration.service("a.B", &[], configuration.protocols().first(), &CodeSettings::default());
-                let _ = format!("{settings:?} {service:?} {:?}", warnings(&configuration));
+        match LayeredConfig::load(layers) {
+            Ok(layered_config) => {
+                let settings = layered_config.reference("a.B", &["say"], &CodeSettings::default());
+                let service = layered_config.service("a.B", &[], layered_config.protocols().first(), &CodeSettings::default());
+                let _ = format!("{settings:?} {service:?} {:?}", warnings(&layered_config));
                 for (key, value) in settings.parameters() {
                     prop_assert!(!key.is_empty() && !value.is_empty());
                 }

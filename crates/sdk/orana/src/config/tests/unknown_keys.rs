@@ -4,12 +4,12 @@ use super::*;
 
 #[test]
 fn an_unknown_key_is_reported_with_the_nearest_known_key() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.aplication.name=a\ndubbo.registry.adress=b\ndubbo.reference.org.example.Greeter.time-out=1\n\
          dubbo.reference.org.example.Greeter.say.retires=1\ndubbo.registries.x.tiemout=1\ndubbo.service.shutdown.wiat=1\n\
          dubbo.consumer.say.timeout=1\ndubbo.protocols.prot=1\ndubbo=1\nother.key=2\n",
     );
-    let reported: Vec<_> = configuration
+    let reported: Vec<_> = layered_config
         .warnings()
         .iter()
         .map(|warning| match warning {
@@ -31,7 +31,7 @@ fn an_unknown_key_is_reported_with_the_nearest_known_key() {
         ]
     );
     assert_eq!(
-        warnings(&configuration)[1],
+        warnings(&layered_config)[1],
         "unknown key `dubbo.registry.adress` (dubbo.properties:2: dubbo.registry.adress); did you mean `dubbo.registry.address`?"
     );
 }
@@ -48,9 +48,9 @@ fn an_unknown_variable_is_reported_if_it_starts_like_a_section() {
         ("PATH", "/bin"),
         ("DUBBO_REGISTRY_PORT", "tcp://10.0.0.1:2181"),
     ]));
-    let configuration = Configuration::load(layers).unwrap();
+    let layered_config = LayeredConfig::load(layers).unwrap();
     assert_eq!(
-        warnings(&configuration),
+        warnings(&layered_config),
         [
             "unknown key `DUBBO_REGISTRY_ADRESS` (variable DUBBO_REGISTRY_ADRESS); did you mean `DUBBO_REGISTRY_ADDRESS`?",
             "unknown key `DUBBO_REFERENCE_A_B_TIMEOT` (variable DUBBO_REFERENCE_A_B_TIMEOT); did you mean \
@@ -61,13 +61,13 @@ fn an_unknown_variable_is_reported_if_it_starts_like_a_section() {
 
 #[test]
 fn a_known_key_without_effect_is_reported() {
-    let configuration = load(
+    let layered_config = load(
         "dubbo.metrics.protocol=prometheus\ndubbo.consumers.x.timeout=1\ndubbo.protocol.triple.x=1\n\
               dubbo.registry.simplified=true\ndubbo.reference.a.B.say.cache=lru",
     );
-    assert_eq!(configuration.warnings().len(), 5);
+    assert_eq!(layered_config.warnings().len(), 5);
     assert!(
-        configuration
+        layered_config
             .warnings()
             .iter()
             .all(|warning| matches!(warning, ConfigWarning::NoEffect { .. }))
@@ -81,7 +81,7 @@ fn standalone_keys_variables_and_further_metadata_reports_without_effect_are_rep
          dubbo.registry.use-as-metadata-center=false\ndubbo.metadata-report.address=redis://a:1;redis://b:2",
     );
     let layers = layers.environment(pairs(&[("DUBBO_APPLICATION_QOS_PORT", "1")]));
-    let mut reported = warnings(&Configuration::load(layers).unwrap());
+    let mut reported = warnings(&LayeredConfig::load(layers).unwrap());
     assert!(
         reported.iter().all(|text| text.contains("has no effect")),
         "{reported:?}"
@@ -104,9 +104,9 @@ fn a_text_full_of_errors_is_reported_quickly_and_briefly() {
     let text: String = (0..10_000)
         .map(|n| format!("dubbo.registry.{n}{}=${{x}}\n", "y".repeat(300)))
         .collect();
-    let configuration = load(&text);
-    assert_eq!(configuration.warnings().len(), 101);
-    assert_eq!(warnings(&configuration)[100], "and 19900 more");
+    let layered_config = load(&text);
+    assert_eq!(layered_config.warnings().len(), 101);
+    assert_eq!(warnings(&layered_config)[100], "and 19900 more");
     let text: String = (0..101).map(|n| format!("dubbo.registries.{n}.zone=z\n")).collect();
     assert_eq!(
         rejected(file(&text)),

@@ -40,7 +40,7 @@ fn the_old_form_has_only_applications() {
 }
 
 #[test]
-fn files_that_are_no_configurations_are_reported() {
+fn files_that_are_no_configs_are_reported() {
     let metadata = "metadata:\n- {appName: '', dataId: 7, desc: null, group: G, type: json}\n\
                     - {dataId: gone, group: G, type: text}\n";
     let files = vec![

@@ -44,12 +44,12 @@ pub(super) struct ExportPlan {
 }
 
 fn is_mapping(id: &DocumentId) -> bool {
-    matches!(id, DocumentId::Configuration { group, .. } if group == MAPPING_GROUP)
+    matches!(id, DocumentId::Config { group, .. } if group == MAPPING_GROUP)
 }
 
 /// Whether Dubbo applications describe themselves in it. Both servers then have a valid text, and that of Nacos stays.
 fn is_description(id: &DocumentId) -> bool {
-    let DocumentId::Configuration { group, key, .. } = id else {
+    let DocumentId::Config { group, key, .. } = id else {
         return false;
     };
     let is_revision = group.len() == REVISION_DIGITS && group.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -114,7 +114,7 @@ mod tests {
 
     fn id(name: &str) -> DocumentId {
         let (group, key) = name.split_once('/').unwrap();
-        DocumentId::Configuration {
+        DocumentId::Config {
             namespace: String::new(),
             group: group.to_owned(),
             key: key.to_owned(),

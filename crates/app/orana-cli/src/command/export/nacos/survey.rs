@@ -45,7 +45,7 @@ async fn read_namespace(
     let mut pages = ConfigPages::new(server, namespace);
     while let Some(listed) = pages.next_page().await? {
         for batch in listed.chunks(CONCURRENCY) {
-            let documents = try_join_all(batch.iter().map(|listed| server.configuration(listed))).await?;
+            let documents = try_join_all(batch.iter().map(|listed| server.config(listed))).await?;
             insert(inventory, documents.into_iter().flatten());
         }
     }
@@ -111,7 +111,7 @@ impl ExportSurvey {
 
     /// Notes what Nacos will lack of a configuration.
     fn check(&mut self, config: &ConfigSummary) {
-        let id = DocumentId::Configuration {
+        let id = DocumentId::Config {
             namespace: document_namespace(&config.name.namespace).to_owned(),
             group: config.name.group.clone(),
             // Dubbo's spelling in Nacos.

@@ -25,7 +25,7 @@ use super::warning::{ConfigWarning, WarningList};
 
 /// A checked configuration. The default is empty.
 #[derive(Clone, Default)]
-pub(crate) struct Configuration {
+pub(crate) struct LayeredConfig {
     /// Weakest first, with placeholders replaced.
     layers: Vec<ConfigLayer>,
     warnings: Vec<ConfigWarning>,
@@ -46,33 +46,33 @@ pub(crate) struct CodeSettings<'a> {
     pub(crate) interface: &'a [(String, String)],
 }
 
-impl Configuration {
+impl LayeredConfig {
     /// Checks all layers.
     ///
     /// # Errors
     /// A value of the wrong type, a circular placeholder, or an address that is not a URL; each with its
     /// origin.
-    pub(crate) fn load(layers: Layers) -> Result<Configuration, ConfigError> {
+    pub(crate) fn load(layers: Layers) -> Result<LayeredConfig, ConfigError> {
         let mut layers = layers.sorted();
         let mut warnings = WarningList::default();
         check::replace_placeholders(&mut layers, &mut warnings)?;
         check::check(&layers, &mut warnings)?;
-        let mut configuration = Configuration {
+        let mut layered_config = LayeredConfig {
             layers,
             warnings: Vec::new(),
         };
-        configuration.check_identifiers(&mut warnings)?;
-        configuration.registries(&[])?;
-        configuration.config_centers()?;
-        for report in configuration.metadata_reports()?.into_iter().skip(1) {
+        layered_config.check_identifiers(&mut warnings)?;
+        layered_config.registries(&[])?;
+        layered_config.config_centers()?;
+        for report in layered_config.metadata_reports()?.into_iter().skip(1) {
             warnings.add(|| ConfigWarning::NoEffect {
                 given: report.url.address(),
                 origin: report.origin,
                 why: "only the first metadata report is used",
             });
         }
-        configuration.warnings = warnings.finish();
-        Ok(configuration)
+        layered_config.warnings = warnings.finish();
+        Ok(layered_config)
     }
 
     /// Warnings: unknown keys with the nearest known one, keys without effect, placeholders without a
@@ -124,10 +124,10 @@ impl Configuration {
         self.registries_for(&[], code)
     }
 
-    /// Does the same as [`Configuration::registries`] for an application with settings from code.
+    /// Does the same as [`LayeredConfig::registries`] for an application with settings from code.
     ///
     /// # Errors
-    /// Those of [`Configuration::registries`].
+    /// Those of [`LayeredConfig::registries`].
     pub(crate) fn registries_for(
         &self,
         application: &[(String, String)],
@@ -157,12 +157,12 @@ impl Configuration {
             Ok(())
         };
         // Several addresses have no settings in common.
-        let nothing = Configuration::default();
-        let configuration = if code.len() == 1 { self } else { &nothing };
+        let nothing = LayeredConfig::default();
+        let layered_config = if code.len() == 1 { self } else { &nothing };
         for address in code {
             let code = [(endpoint::ADDRESS.to_owned(), address.clone())];
             let mut settings = Settings::default();
-            configuration.insert_section(REGISTRY_SECTION, &code, &mut settings);
+            layered_config.insert_section(REGISTRY_SECTION, &code, &mut settings);
             add(None, settings)?;
         }
         for (id, settings) in self.instances(REGISTRY_SECTION, code.is_empty()) {
@@ -174,7 +174,7 @@ impl Configuration {
     /// The config centers.
     ///
     /// # Errors
-    /// None after a successful [`Configuration::load`].
+    /// None after a successful [`LayeredConfig::load`].
     pub(crate) fn config_centers(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
         self.endpoints(CONFIG_CENTER_SECTION)
     }
@@ -182,7 +182,7 @@ impl Configuration {
     /// The metadata reports.
     ///
     /// # Errors
-    /// None after a successful [`Configuration::load`].
+    /// None after a successful [`LayeredConfig::load`].
     pub(crate) fn metadata_reports(&self) -> Result<Vec<EndpointConfig>, ConfigError> {
         self.endpoints(METADATA_REPORT_SECTION)
     }
@@ -200,7 +200,7 @@ impl Configuration {
 
     /// The effective settings of a reference. From weak to strong: application, module, consumer,
     /// `dubbo.reference.…`, the reference itself, its methods. `methods` are the known methods of the
-    /// interface: settings of other methods are ignored (see [`Configuration::unknown_methods`]), and
+    /// interface: settings of other methods are ignored (see [`LayeredConfig::unknown_methods`]), and
     /// environment variables can name them. If it is empty, all methods are accepted.
     pub(crate) fn reference(&self, interface: &str, methods: &[&str], code: &CodeSettings<'_>) -> Settings {
         let mut settings = self.application_settings(code);
@@ -383,7 +383,7 @@ impl Configuration {
 }
 
 /// Prints the number of entries in each layer, without values.
-impl fmt::Debug for Configuration {
+impl fmt::Debug for LayeredConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts = self.layers.iter().map(|layer| (layer.rank, layer.entries.len()));
         f.debug_map().entries(counts).finish()
