@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use orana_api::Problem;
 use orana_api::accounts::{GetSession, Session};
 use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces};
+use orana_core::BoxFuture;
 
 use crate::context::ConsoleContext;
 use crate::form::FormValues;
@@ -43,8 +44,13 @@ fn header_text(head: &Parts, name: header::HeaderName) -> String {
         .join("; ")
 }
 
-/// Answers a request for a page or for one of its files.
-pub async fn serve(context: ConsoleContext, head: &Parts, body: &[u8]) -> Response {
+/// Answers a request for a page or for one of its files. The future is boxed, so that all pages are compiled in this crate.
+#[inline(never)]
+pub fn serve<'a>(context: ConsoleContext, head: &'a Parts, body: &'a [u8]) -> BoxFuture<'a, Response> {
+    Box::pin(serve_request(context, head, body))
+}
+
+async fn serve_request(context: ConsoleContext, head: &Parts, body: &[u8]) -> Response {
     let mut response = match assets::serve(head.uri.path(), &head.headers) {
         Some(file) => file,
         None => {

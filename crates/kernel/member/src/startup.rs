@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use orana_core::BoxFuture;
 use orana_state::log_format;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -48,11 +49,12 @@ impl MemberHandle {
     ///
     /// # Errors
     /// [`StartError`] if the data directory is in use, corrupted or not writable.
-    pub async fn start(
+    #[inline(never)]
+    pub fn start(
         config: MemberConfig,
         progress: watch::Sender<StartProgress>,
-    ) -> Result<MemberHandle, StartError> {
-        start(config, None, progress).await
+    ) -> BoxFuture<'static, Result<MemberHandle, StartError>> {
+        Box::pin(async move { start(config, None, progress).await })
     }
 
     /// Starts a member of a cluster and returns once it can serve requests. Waits until the cluster has
@@ -60,12 +62,13 @@ impl MemberHandle {
     ///
     /// # Errors
     /// [`StartError`] if the data directory is in use, corrupted or not writable.
-    pub async fn start_member(
+    #[inline(never)]
+    pub fn start_member(
         config: MemberConfig,
         cluster: ClusterConfig,
         progress: watch::Sender<StartProgress>,
-    ) -> Result<MemberHandle, StartError> {
-        start(config, Some(cluster), progress).await
+    ) -> BoxFuture<'static, Result<MemberHandle, StartError>> {
+        Box::pin(async move { start(config, Some(cluster), progress).await })
     }
 }
 

@@ -189,9 +189,7 @@ fn copy_configs(
 
     let center = MemoryConfigCenter::named(&snapshot_name(namespace));
     for name in names {
-        let stored = server.send(&GetConfig {
-            config: name.clone().into(),
-        })?;
+        let stored = server.send(&GetConfig { config: name.clone() })?;
         // Dubbo decodes rules the same way, and the snapshot is never written back.
         let content = String::from_utf8_lossy(stored.content.as_bytes());
         center.put(&name.group, &name.data_id, &content)?;

@@ -130,7 +130,7 @@ impl<'a> OpenConfig<'a> {
     }
 
     fn path(&self) -> ConfigName {
-        self.name.clone().into()
+        self.name.clone()
     }
 
     fn link(&self) -> Link {

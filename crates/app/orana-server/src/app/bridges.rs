@@ -41,12 +41,7 @@ impl NacosFeatures for RunningFeatures {
         namespace: Option<String>,
         service: Option<String>,
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
-        Box::pin(async move {
-            Ok(self
-                .traffic
-                .nacos_prometheus_targets(caller, namespace, service)
-                .await?)
-        })
+        Box::pin(async move { self.traffic.nacos_prometheus_targets(caller, namespace, service).await })
     }
 }
 

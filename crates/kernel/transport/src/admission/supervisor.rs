@@ -47,22 +47,25 @@ impl RpcSupervisor {
     }
 
     /// Serves the `dubbo://` clients of a port until the server stops. Returns the tasks of the open connections.
-    pub async fn serve_dubbo_port(
+    #[inline(never)]
+    pub fn serve_dubbo_port(
         listener: ClientListener,
         server: ConnectionServer,
         access: Arc<AccessControl>,
         stopping: watch::Receiver<bool>,
-    ) -> JoinSet<()> {
-        let serve = move |OpenedConnection { stream, client, .. }| {
-            let route = client.route();
-            let supervisor = RpcSupervisor {
-                client,
-                has_role: access.anonymous(route.origin(ProtocolKind::Dubbo)).role().is_some(),
-                plain: None,
+    ) -> BoxFuture<'static, JoinSet<()>> {
+        Box::pin(async move {
+            let serve = move |OpenedConnection { stream, client, .. }| {
+                let route = client.route();
+                let supervisor = RpcSupervisor {
+                    client,
+                    has_role: access.anonymous(route.origin(ProtocolKind::Dubbo)).role().is_some(),
+                    plain: None,
+                };
+                server.serve_dubbo(stream, route.client, Arc::new(supervisor))
             };
-            server.serve_dubbo(stream, route.client, Arc::new(supervisor))
-        };
-        listener.accept_until(stopping, serve).await
+            listener.accept_until(stopping, serve).await
+        })
     }
 }
 

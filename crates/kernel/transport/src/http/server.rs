@@ -11,6 +11,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
+use orana_core::BoxFuture;
 use tokio::sync::watch;
 
 use super::handler::ConnectionHandler;
@@ -24,15 +25,18 @@ const MAX_HEAD_BYTES: usize = 96 << 10;
 const WINDOW_BYTES: u32 = 256 << 10;
 
 /// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
-pub async fn serve(listener: ClientListener, site: Arc<HttpSite>, timeout: Duration) {
-    let stopping = site.stopping.clone();
-    let serve = move |connection| serve_connection(connection, site.clone());
-    let mut connections = listener.accept_until(stopping, serve).await;
-    // A client may send a part of a request and then nothing.
-    let closed = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(timeout, closed).await.is_err() {
-        tracing::warn!("some HTTP connections did not close in time; they are aborted");
-    }
+#[inline(never)]
+pub fn serve(listener: ClientListener, site: Arc<HttpSite>, timeout: Duration) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let stopping = site.stopping.clone();
+        let serve = move |connection| serve_connection(connection, site.clone());
+        let mut connections = listener.accept_until(stopping, serve).await;
+        // A client may send a part of a request and then nothing.
+        let closed = async { while connections.join_next().await.is_some() {} };
+        if tokio::time::timeout(timeout, closed).await.is_err() {
+            tracing::warn!("some HTTP connections did not close in time; they are aborted");
+        }
+    })
 }
 
 async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {

@@ -182,7 +182,7 @@ impl SentFields<'_> {
         }
         if let Some(missing) = self.table.required.iter().find(|name| !self.has(name)) {
             let cause = message!(MissingField, "this field is required");
-            return Err(ApiError::from(Problem::invalid(missing, cause)).into());
+            return Err(ApiError::from(Problem::invalid(missing, cause)));
         }
         Ok(Value::Object(self.values))
     }

@@ -130,7 +130,7 @@ impl StartArgs {
         })?;
         let request = StartCanaryRelease {
             content,
-            config: name.clone().into(),
+            config: name.clone(),
             addresses: self.address.join(","),
             label: self.label,
             force: self.change.allows_invalid_rules(),
@@ -222,7 +222,7 @@ impl StopArgs {
     fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let name = scope.find(&self.name)?;
         let result = scope.client.send(&EndCanaryRelease {
-            config: name.clone().into(),
+            config: name.clone(),
             reason: self.reason,
         })?;
         let message = format!(

@@ -168,7 +168,7 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
 /// Prints each change until the rollout is no longer running. Fails unless it has completed.
 pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> Result<(), CommandError> {
     let question = GetRollout {
-        config: rollout.config.clone().into(),
+        config: rollout.config.clone(),
         content: false,
     };
     let mut shown = String::new();

@@ -48,9 +48,7 @@ impl Delivery {
             return Ok(delivery);
         }
         for name in names {
-            let query = ListListeners {
-                config: name.clone().into(),
-            };
+            let query = ListListeners { config: name.clone() };
             let mut list = request.call_quietly(&query).await?;
             list.listeners.retain(|listener| listener.tag.is_none());
             let counts = ListenerCounts::of(&list.listeners);

@@ -113,7 +113,7 @@ impl Preview {
         };
         for write in change.writes.iter().take(MAX_SHOWN_WRITES) {
             let query = ListListeners {
-                config: write.name.clone().into(),
+                config: write.name.clone(),
             };
             let mut list = request.call_quietly(&query).await?;
             let is_named = change.writes.len() > 1 || request.path.starts_with("/changes");
