@@ -24,6 +24,7 @@ jobs:
           - { name: docs, command: RUSTDOCFLAGS="-D warnings" cargo doc --locked --workspace --no-deps }
           - { name: layers, command: cargo xtask layers }
           - { name: test, command: cargo test --locked }
+          - { name: simulation, command: cargo test --locked --test seeds -- --ignored }
           - { name: features, command: cargo xtask features }
           - { name: macos, command: cargo xtask macos }
           - { name: deny, command: cargo xtask deny }

@@ -1,4 +1,4 @@
-//! The seeds that every change must pass.
+//! The seeds that every change must pass. `cargo test` runs a few, and `.ci/run` also the ignored ones.
 
 use std::process::Command;
 
@@ -23,11 +23,13 @@ fn the_guarantees_hold() {
 }
 
 #[test]
+#[ignore = "takes minutes; run `cargo test --test seeds -- --ignored`"]
 fn a_hostile_account_disturbs_nobody() {
     simulate("--from 0 --count 2 --hostile");
 }
 
 #[test]
+#[ignore = "takes minutes; run `cargo test --test seeds -- --ignored`"]
 fn rollouts_and_the_readiness_gate_keep_their_promises() {
     simulate("--from 0 --count 3 --rollouts");
 }
@@ -39,6 +41,7 @@ fn a_seed_determines_its_history_even_with_logs() {
 }
 
 #[test]
+#[ignore = "takes minutes; run `cargo test --test seeds -- --ignored`"]
 fn planted_bugs_are_caught() {
     print!("{}", simulate("--planted-bugs"));
 }
