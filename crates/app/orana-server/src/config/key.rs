@@ -527,7 +527,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "event-log-bytes",
-        doc: "Disk space for the instance event log, about 90 bytes for each entry",
+        doc: "Disk space for the event log, about 90 bytes for each entry",
         field: SettingField::Size(|c| &mut c.event_log_bytes, 0..=1 << 30),
     },
     SettingKey {
