@@ -1,7 +1,7 @@
 //! Compares the block of arrows in ARCHITECTURE.md with the dependencies between the crates.
 //!
-//! Each crate below `crates/` has one line, which lists exactly its dependencies on other crates of the
-//! workspace. Development dependencies do not count. The block may have lines for crates that do not exist yet.
+//! Dependencies between the folders of `crates/` must point down. Within a folder, each crate has one line, which lists
+//! exactly the crates of that folder on which it depends. Development dependencies do not count.
 
 mod exceptions;
 
@@ -24,13 +24,14 @@ pub(crate) fn check() -> Result<()> {
         .current_dir(paths::repository())
         .no_deps()
         .exec()?;
-    let differences = differences(&written(&text)?, &actual(&metadata));
+    let groups = groups(&metadata);
+    let differences = differences(&written(&text)?, &within_groups(actual(&metadata), &groups));
     ensure!(
         differences.is_empty(),
         "ARCHITECTURE.md and the workspace differ:\n  {}",
         differences.join("\n  ")
     );
-    let upward = upward_dependencies(&actual(&metadata), &groups(&metadata));
+    let upward = upward_dependencies(&actual(&metadata), &groups);
     ensure!(
         upward.is_empty(),
         "dependencies must point down:\n  {}",
@@ -96,6 +97,14 @@ fn groups(metadata: &Metadata) -> BTreeMap<String, String> {
         Some((package.name.to_string(), path.iter().next()?.to_owned()))
     };
     metadata.workspace_packages().iter().filter_map(group_of).collect()
+}
+
+/// Keeps the dependencies between crates of the same folder.
+fn within_groups(mut layers: Layers, groups: &BTreeMap<String, String>) -> Layers {
+    for (from, dependencies) in &mut layers {
+        dependencies.retain(|to| groups[to] == groups[from]);
+    }
+    layers
 }
 
 /// Whether a crate in the folder `from` may depend on one in the folder `to`.

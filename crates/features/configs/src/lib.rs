@@ -1,4 +1,11 @@
-//! Configs: editing, validation, history, import and export, and rollouts.
+//! What operators do with configs. A Dubbo rule is a config, with a validator and a dry run from `orana-traffic`.
+//!
+//! ```text
+//!  editing.rs, rules.rs, transfer/, undo.rs ─▶ planned_change.rs ─▶ validation.rs ─▶ Kernel::commit_configs
+//! ```
+//!
+//! `canary.rs` and `rollouts/` release a change to some clients first. Applications read and publish configs through the
+//! catalog, without this crate.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 

@@ -1,4 +1,14 @@
-//! Drains, the readiness gate, and the overrides of operators.
+//! Takes instances out of service without failing calls, and lets new ones in when they are ready.
+//!
+//! ```text
+//!  drains/                   removes an address from all lists, and says when it is safe to stop
+//!  gates/                    holds new instances back until a probe passes
+//!  overrides.rs              an operator's weight, metadata and enabled flag
+//!  persistent_instances.rs   instances that an operator registers
+//!  suspects.rs               instances that self-preservation keeps listed
+//! ```
+//!
+//! It only sets facts in the state, which derives each instance's serving status from them.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 

@@ -1,4 +1,12 @@
-//! Dubbo rules, dry runs, test calls and call statistics.
+//! Shows where Dubbo calls go, and what a rule would change.
+//!
+//! ```text
+//!  rules/          parses rules, fills in templates, and tries them with the SDK's routing code
+//!  statistics/     the calls that applications report, or that Prometheus has recorded
+//!  test_calls.rs   calls a provider for an operator
+//! ```
+//!
+//! It writes no rule: `orana-configs` stores them.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
 
