@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use orana_api::clients::{ClientKind, GetClient, ListClients};
 use orana_api::tree::{GetNode, ListNodes, NodeEncoding};
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 use orana_tests::clients::admin_client::{AdminClient, register_all, registration_path};
 use orana_tests::clients::http;
 use orana_tests::clients::nacos_connection::NacosConnection;
@@ -48,7 +48,7 @@ fn keep_open(port: u16, request: &str) -> Result<TcpStream> {
 /// Each client as `PROTOCOL KIND: USE NAME STATE, …`, sorted.
 fn describe_clients(operator: &ProtocolClients, namespace: Option<&str>) -> Result<Vec<String>> {
     let list = operator.operate(&ListClients {
-        namespace: namespace.map(str::to_owned),
+        namespace: namespace.map(NamespaceId::from_stored),
         ..ListClients::default()
     })?;
     let mut lines = Vec::new();

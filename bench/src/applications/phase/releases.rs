@@ -9,6 +9,7 @@ use orana_api::TimeSpan;
 use orana_api::configs::ConfigName;
 use orana_api::gates::{DeleteGate, GateSettings, SetGate};
 use orana_api::rollouts::{GetRollout, RolloutPolicy, RolloutState, StartRollout};
+use orana_core::NamespaceId;
 use tokio::time::sleep;
 
 use super::{NEEDS_OWN_SERVER, rolling};
@@ -28,7 +29,7 @@ pub(super) async fn run_gated_rolling(testbed: &mut Testbed<'_>) -> Result<Figur
     };
     let api = cluster.administrator().await?;
     let gate = SetGate {
-        namespace: NAMESPACE.to_owned(),
+        namespace: NamespaceId::from_stored(NAMESPACE),
         service: None,
         settings: GateSettings {
             probe: Some(false),

@@ -4,8 +4,7 @@ use std::fmt::{self, Display};
 
 use orana_api::configs::ConfigName;
 use orana_api::encode_segment;
-use orana_api::services::DEFAULT_NAMESPACE;
-use orana_core::percent;
+use orana_core::{PUBLIC_NAMESPACE, percent};
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Link {
@@ -57,7 +56,7 @@ impl Link {
     }
 
     pub(crate) fn in_namespace(self, id: &str) -> Link {
-        self.with("namespace", if id == DEFAULT_NAMESPACE { "" } else { id })
+        self.with("namespace", if id == PUBLIC_NAMESPACE { "" } else { id })
     }
 }
 

@@ -12,6 +12,7 @@ mod traffic;
 
 use orana_api::service_id::ServiceIdParts;
 use orana_api::{Problem, ProblemCode, message};
+use orana_core::NamespaceId;
 
 use self::accounts::{login, oidc};
 use self::configs::{changes, rollouts, transfer};
@@ -33,7 +34,7 @@ pub(crate) fn segments(request: &PageRequest) -> ApiResult<Vec<String>> {
 }
 
 /// The namespace in the name of a configuration, in the id of a service, or in the parameter `namespace`.
-pub(crate) fn named_namespace(request: &PageRequest) -> Option<String> {
+pub(crate) fn named_namespace(request: &PageRequest) -> Option<NamespaceId> {
     let segments = segments(request).ok()?;
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     let in_path = match segments[..] {
@@ -42,7 +43,7 @@ pub(crate) fn named_namespace(request: &PageRequest) -> Option<String> {
         _ => None,
     };
     let named = in_path.or(request.query.get("namespace"));
-    named.filter(|id| !id.is_empty()).map(str::to_owned)
+    named.filter(|id| !id.is_empty()).map(NamespaceId::from_stored)
 }
 
 pub(crate) async fn open(request: &PageRequest) -> PageResult {

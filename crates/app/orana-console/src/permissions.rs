@@ -3,6 +3,7 @@
 use orana_access::AccessScopes;
 use orana_api::accounts::{CheckPermission, Permission, Role, RoleBinding};
 use orana_api::service_id::ServiceIdParts;
+use orana_core::NamespaceId;
 
 use crate::request::PageRequest;
 
@@ -33,7 +34,7 @@ fn subject_check(segments: &[&str], namespace: &str) -> Option<CheckPermission> 
     Some(CheckPermission {
         permission: Permission::Operate,
         resource: Some(resource),
-        namespace: Some(namespace.to_owned()),
+        namespace: Some(NamespaceId::from_stored(namespace)),
         group: group.map(str::to_owned),
         ..CheckPermission::default()
     })

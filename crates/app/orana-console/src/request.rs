@@ -9,7 +9,7 @@ use orana_api::accounts::{Role, Session};
 use orana_api::client::{ClientError, EncodedResponse};
 use orana_api::services::Namespace;
 use orana_api::{EncodedRequest, Endpoint, Problem, ProblemCode, TextList, message, parse_term};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::de::DeserializeOwned;
 
 use crate::commands::shell_commands;
@@ -38,7 +38,7 @@ pub(crate) struct PageRequest {
     pub(crate) cookies: String,
     pub(crate) session: Session,
     /// The id of the namespace that the page shows. Pages are only opened if it exists.
-    pub(crate) namespace: String,
+    pub(crate) namespace: NamespaceId,
     /// Those that the user may see.
     pub(crate) namespaces: Vec<Namespace>,
     /// Whether the scopes of the user exclude changes to the service or configuration that the page shows.
@@ -79,6 +79,11 @@ impl PageRequest {
     /// A value that is not empty.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         Some(self.value(name).to_owned()).filter(|value| !value.is_empty())
+    }
+
+    /// The namespace that a field names, if any.
+    pub(crate) fn namespace_in(&self, field: &str) -> Option<NamespaceId> {
+        self.text(field).map(|id| NamespaceId::from_stored(&id))
     }
 
     pub(crate) fn cookie(&self, name: &str) -> Option<&str> {

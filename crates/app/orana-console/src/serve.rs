@@ -6,8 +6,8 @@ use axum::http::{HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use orana_api::Problem;
 use orana_api::accounts::{GetSession, Session};
-use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces};
-use orana_core::BoxFuture;
+use orana_api::services::ListNamespaces;
+use orana_core::{BoxFuture, NamespaceId};
 
 use crate::context::ConsoleContext;
 use crate::form::FormValues;
@@ -116,7 +116,7 @@ async fn read_request(mut context: ConsoleContext, head: &Parts, body: &[u8]) ->
         form,
         cookies: header_text(head, header::COOKIE),
         session: Session::default(),
-        namespace: DEFAULT_NAMESPACE.to_owned(),
+        namespace: NamespaceId::public(),
         namespaces: Vec::new(),
         subject_is_read_only: false,
         calls: Default::default(),

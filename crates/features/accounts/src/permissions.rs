@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use orana_access::{AccountKind, Caller, Role, RoleBinding};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, PermissionDecision};
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{ConfigId, DEFAULT_GROUP, Service, ServiceId, View};
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 use orana_kernel::lookup::ServiceRef;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
@@ -44,14 +43,14 @@ impl Resource {
 }
 
 fn find_resource(view: &View, request: &CheckPermission) -> ApiResult<Resource> {
-    let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE))?;
+    let namespace = parse_namespace("in", request.namespace.as_deref().unwrap_or(PUBLIC_NAMESPACE))?;
     let group = request.group.as_deref().unwrap_or(DEFAULT_GROUP);
     let Some(resource) = &request.resource else {
         return Ok(Resource::Path(namespace, "/".to_owned()));
     };
     match resource.split_once(':') {
         Some(("service", name)) => {
-            let found = ServiceRef::new(name, &Some(namespace.to_string()), &request.group)
+            let found = ServiceRef::new(name, &Some(namespace.clone()), &request.group)
                 .find_all(view)
                 .pop();
             let path = ServiceId::new(&namespace, group, name).directory().path.to_string();

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use orana_api::changes::{self as api, AuditResult};
 use orana_catalog::{Records, configs_of};
+use orana_core::NamespaceId;
 use orana_kernel::audit::{namespaces_of, unless_empty};
 use orana_kernel::search_words::SearchWords;
 use orana_state::audit::AuditEntry;
@@ -48,7 +49,7 @@ fn describe_up_to(records: &Records, entry: &AuditEntry, max_configs: usize) -> 
         action: event.action().to_owned(),
         subject: event.subject(),
         event: Some(event),
-        namespaces: namespaces_of(entry).into_iter().map(str::to_owned).collect(),
+        namespaces: namespaces_of(entry).into_iter().map(NamespaceId::from_stored).collect(),
         reason: unless_empty(&entry.note.reason),
         result: if entry.note.event.is_rejection() {
             AuditResult::Rejected

@@ -20,7 +20,7 @@ use orana_catalog::{
     View, describe_protocol_kind, text_of,
 };
 use orana_core::audit::AuditEvent;
-use orana_core::{Address, Timestamp};
+use orana_core::{Address, NamespaceId, Timestamp};
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{check_masks, mask_reason, sees_config_secrets};
 use orana_state::audit::AuditNote;
@@ -71,8 +71,8 @@ pub(crate) fn open_since(config: &Config) -> Option<Timestamp> {
 }
 
 /// The canary releases that the caller may see, each with its start.
-pub fn open_canary_releases(view: &View, namespace: Option<&str>) -> Vec<(ConfigName, Timestamp)> {
-    let ids = view.configs_with_canary_release(namespace);
+pub fn open_canary_releases(view: &View, namespace: Option<&NamespaceId>) -> Vec<(ConfigName, Timestamp)> {
+    let ids = view.configs_with_canary_release(namespace.map(NamespaceId::as_str));
     // The list of configurations reports a record that cannot be read.
     let configs = ids.iter().filter_map(|id| view.config(id).ok());
     // A rollout reports its own problems.

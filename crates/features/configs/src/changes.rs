@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, Service, ServiceKind, View};
 use orana_core::audit::AuditEvent;
@@ -45,7 +44,12 @@ fn parse_change_id(text: &str) -> ApiResult<Revision> {
 }
 
 /// The interfaces that an application provides in one namespace.
-fn provided_interfaces(view: &View, caller: &Caller, name: &str, namespace: &str) -> ApiResult<Vec<Arc<Service>>> {
+fn provided_interfaces(
+    view: &View,
+    caller: &Caller,
+    name: &str,
+    namespace: &NamespaceId,
+) -> ApiResult<Vec<Arc<Service>>> {
     let mut services = services_in(view, Some(namespace));
     services.retain(|service| service.involves(name));
     if services.is_empty() {
@@ -80,7 +84,7 @@ impl RuleTemplateScope {
                 view,
                 caller,
                 name,
-                request.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE),
+                &request.namespace.clone().unwrap_or(NamespaceId::public()),
             )?,
             None if (1..=MAX_SERVICES).contains(&ids.len()) => {
                 let find = |id: &String| {

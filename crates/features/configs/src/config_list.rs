@@ -9,6 +9,7 @@ use orana_api::configs::{
     ConfigActivity, ConfigAttributes, ConfigList, ConfigListDetails, ConfigSummary, ListConfigs, ListenerCounts,
 };
 use orana_catalog::{ConfigId, Exception, Version, View};
+use orana_core::NamespaceId;
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_kernel::search_words::SearchWords;
@@ -75,7 +76,12 @@ fn has_attributes(request: &ListConfigs, attributes: &ConfigAttributes) -> bool 
 }
 
 /// The details without the activity of the rows.
-fn filter_choices(table: &ConfigTable, view: &View, caller: &Caller, namespace: Option<&str>) -> ConfigListDetails {
+fn filter_choices(
+    table: &ConfigTable,
+    view: &View,
+    caller: &Caller,
+    namespace: Option<&NamespaceId>,
+) -> ConfigListDetails {
     let mut groups = BTreeSet::new();
     let mut types = BTreeSet::new();
     let mut applications = BTreeSet::new();
@@ -126,7 +132,7 @@ impl Configs {
     /// Blocks.
     fn select_configs(&self, view: &View, caller: &Caller, request: &ListConfigs) -> ApiResult<ConfigList> {
         let state = view.records().unfiltered_state(Exception::ConfigTable);
-        let namespace = request.namespace.as_deref();
+        let namespace = request.namespace.as_ref();
         let table = self.config_tables.table(state, view.config_changes, namespace);
         let listed = if request.deleted == Some(true) {
             &table.deleted

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::configs::ConfigAttributes;
 use orana_catalog::{Config, ConfigId, View, latest_attributes, latest_change};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::paging::SortKey;
 use orana_member::panic_policy::Mutex;
 use orana_state::State;
@@ -39,16 +39,19 @@ struct CachedTables {
     /// The count of configuration changes at which all tables were read.
     config_changes: u64,
     /// By namespace; `None` for all.
-    tables: BTreeMap<Option<String>, Arc<ConfigTable>>,
+    tables: BTreeMap<Option<NamespaceId>, Arc<ConfigTable>>,
 }
 
 impl ConfigTable {
-    fn read(state: &State, namespace: Option<&str>) -> ConfigTable {
+    fn read(state: &State, namespace: Option<&NamespaceId>) -> ConfigTable {
         let read = |id| ConfigRow::read(state, id);
-        let in_use = ConfigId::all_in_use(state, namespace).into_iter();
+        let in_use = ConfigId::all_in_use(state, namespace.map(NamespaceId::as_str)).into_iter();
         ConfigTable {
             in_use: in_use.filter(|id| !id.is_rule()).map(read).collect(),
-            deleted: ConfigId::deleted(state, namespace).into_iter().map(read).collect(),
+            deleted: ConfigId::deleted(state, namespace.map(NamespaceId::as_str))
+                .into_iter()
+                .map(read)
+                .collect(),
         }
     }
 }
@@ -97,8 +100,13 @@ impl ConfigRow {
 
 impl ConfigTableCache {
     /// The table of `state`, whose count of configuration changes is `config_changes`. Blocks.
-    pub(crate) fn table(&self, state: &State, config_changes: u64, namespace: Option<&str>) -> Arc<ConfigTable> {
-        let key = namespace.map(str::to_owned);
+    pub(crate) fn table(
+        &self,
+        state: &State,
+        config_changes: u64,
+        namespace: Option<&NamespaceId>,
+    ) -> Arc<ConfigTable> {
+        let key = namespace.cloned();
         {
             let cached = self.0.lock();
             if let Some(table) = cached.tables.get(&key)
@@ -135,10 +143,24 @@ mod tests {
     fn a_table_is_shared_until_a_config_changes() {
         let cache = ConfigTableCache::default();
         let state = state_with(&["a", "shop.configurators"]);
-        let first = cache.table(&state, 1, Some("public"));
+        let first = cache.table(&state, 1, Some(&NamespaceId::public()));
         assert_eq!(first.in_use.len(), 1, "a rule is not in the list");
-        assert!(Arc::ptr_eq(&first, &cache.table(&state, 1, Some("public"))));
-        assert!(cache.table(&state, 1, Some("dev")).in_use.is_empty());
-        assert_eq!(cache.table(&state_with(&["a", "b"]), 2, Some("public")).in_use.len(), 2);
+        assert!(Arc::ptr_eq(
+            &first,
+            &cache.table(&state, 1, Some(&NamespaceId::public()))
+        ));
+        assert!(
+            cache
+                .table(&state, 1, Some(&NamespaceId::from_stored("dev")))
+                .in_use
+                .is_empty()
+        );
+        assert_eq!(
+            cache
+                .table(&state_with(&["a", "b"]), 2, Some(&NamespaceId::public()))
+                .in_use
+                .len(),
+            2
+        );
     }
 }

@@ -113,7 +113,7 @@ impl Configs {
         let view = self.kernel.view(caller).await?;
         let caller = caller.clone();
         self.blocking(move |_| {
-            let namespace = request.namespace.as_deref();
+            let namespace = request.namespace.as_ref();
             let mut stored = stored_rollouts(view.records(), namespace);
             stored.retain(|(id, _)| view.shows_content(&caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));

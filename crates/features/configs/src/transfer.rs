@@ -160,7 +160,7 @@ impl Configs {
             let exported = files::export(selection, &request, view.revision)?;
             if !request.dry_run {
                 caller.audit(AuditEvent::ConfigsExported {
-                    namespace: namespace.to_string(),
+                    namespace: namespace.clone(),
                 });
             }
             Ok(exported)
@@ -222,7 +222,7 @@ impl Configs {
         Ok(TransferPlan {
             change,
             configs: plan.rows,
-            new_namespaces: plan.new_namespaces.keys().map(NamespaceId::to_string).collect(),
+            new_namespaces: plan.new_namespaces.keys().cloned().collect(),
             skipped: plan.skipped,
         })
     }

@@ -31,8 +31,8 @@ use orana_api::drains::{DrainList, DrainStatus, EndDrain, EndedDrain, GetDrain, 
 use orana_api::sites::LinkState;
 use orana_api::{Problem, ProblemCode, TimeSpan, message};
 use orana_catalog::{Exception, FeatureRecord, Records, UnrestrictedView, View};
-use orana_core::Revision;
 use orana_core::audit::{AuditEvent, DrainId};
+use orana_core::{NamespaceId, Revision};
 use orana_kernel::search_words::SearchWords;
 use orana_kernel::{Blocking, record_change};
 use orana_member::wall_time;
@@ -95,7 +95,7 @@ pub(crate) fn drain_id(record_name: &str) -> DrainId {
     let DrainName { address, namespace, .. } = DrainName::parse(record_name);
     DrainId {
         address: address.to_owned(),
-        namespace: namespace.map(str::to_owned),
+        namespace: namespace.map(NamespaceId::from_stored),
     }
 }
 
@@ -130,7 +130,7 @@ impl Deployments {
     pub async fn list_drains(self: &Arc<Self>, caller: &Caller, request: ListDrains) -> ApiResult<DrainList> {
         let words = SearchWords::new(request.q.as_deref());
         let mut drains = DrainRecord::all(&self.kernel.records(caller)).drains;
-        drains.retain(|drain| drain.concerns(request.namespace.as_deref()) && words.occur_in(&drain.address));
+        drains.retain(|drain| drain.concerns(request.namespace.as_ref()) && words.occur_in(&drain.address));
         let selected = self.kernel.pages(&request).describing(&drains, DrainRecord::describe)?;
         Ok(DrainList {
             page: selected.page,
@@ -270,7 +270,7 @@ impl Deployments {
         let note = AuditNote::new(AuditEvent::DrainEnded(drain_id(&address)), request.reason.as_deref());
         let revision = self.kernel.commit(caller, note, change).await??;
         Ok(EndedDrain {
-            namespace: DrainName::parse(&address).namespace.map(str::to_owned),
+            namespace: DrainName::parse(&address).namespace.map(NamespaceId::from_stored),
             address: target.address.to_string(),
             revision,
         })
@@ -283,7 +283,7 @@ impl Deployments {
         caller: &Caller,
         view: &View,
         address: &Address<'_>,
-        namespace: Option<&str>,
+        namespace: Option<&NamespaceId>,
     ) -> ApiResult<Vec<DrainStatus>> {
         let mut found = Vec::new();
         for drain in DrainRecord::all(view.records()).drains {

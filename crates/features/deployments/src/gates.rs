@@ -90,13 +90,13 @@ impl GateSubject {
 
     /// Like [`GateSubject::parse`], but also accepts the short names that other commands do, and Eureka's uppercase names.
     /// An unknown name is taken literally, because a gate can be set before its service's first deployment.
-    fn resolve(view: &View, namespace: &str, service: Option<&str>) -> ApiResult<GateSubject> {
+    fn resolve(view: &View, namespace: &NamespaceId, service: Option<&str>) -> ApiResult<GateSubject> {
         let mut subject = GateSubject::parse(namespace, service)?;
         let has_gate = view.records().entry::<StoredGate>(&subject.key()).is_some();
         let Some(name) = service.filter(|_| !has_gate && !subject.is_registered(view)) else {
             return Ok(subject);
         };
-        let namespace = Some(subject.namespace.to_string());
+        let namespace = Some(subject.namespace.clone());
         let mut found = ServiceRef::new(name, &namespace, &None).find_all(view);
         if found.is_empty() {
             found = ServiceRef::new(&name.to_lowercase(), &namespace, &None).find_all(view);
@@ -160,7 +160,7 @@ impl GateSubject {
 
     fn note(&self, deleted: bool) -> AuditNote {
         let event = AuditEvent::GateChanged {
-            namespace: self.namespace.to_string(),
+            namespace: self.namespace.clone(),
             service: self.service_name(),
             deleted,
         };
@@ -249,7 +249,7 @@ impl Deployments {
             let is_wanted = request
                 .namespace
                 .as_ref()
-                .is_none_or(|wanted| *wanted == *subject.namespace);
+                .is_none_or(|wanted| *wanted == subject.namespace);
             if is_wanted {
                 gates.push(Gate {
                     namespace: subject.namespace.clone(),

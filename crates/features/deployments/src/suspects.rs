@@ -59,7 +59,7 @@ impl Deployments {
     /// Lists the instances whose clients may have ended.
     pub async fn list_suspects(self: &Arc<Self>, caller: &Caller, request: ListSuspects) -> ApiResult<SuspectList> {
         let view = self.kernel.view(caller).await?;
-        let mut services = services_in(&view, request.namespace.as_deref());
+        let mut services = services_in(&view, request.namespace.as_ref());
         services.retain(|service| may_read_details(service, caller));
         self.blocking(move |deployments| {
             let words = SearchWords::new(request.q.as_deref());
@@ -95,7 +95,7 @@ impl Deployments {
                 ServiceRef::new(id, &request.namespace, &None).for_change(),
             )?],
             None => {
-                let mut services = services_in(&view, request.namespace.as_deref());
+                let mut services = services_in(&view, request.namespace.as_ref());
                 services.retain(|service| service.is_writable(caller));
                 services
             }

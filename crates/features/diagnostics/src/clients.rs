@@ -45,7 +45,7 @@ impl Diagnostics {
     pub async fn list_clients(self: &Arc<Self>, caller: &Caller, request: ListClients) -> ApiResult<ClientList> {
         let pages = self.kernel.pages(&request);
         self.with_clients(caller, ClientScope::All, move |table, _, _| {
-            let namespace = request.namespace.as_deref();
+            let namespace = request.namespace.as_ref();
             let words = SearchWords::new(request.q.as_deref());
             let mut protocols: BTreeMap<String, usize> = BTreeMap::new();
             let mut behind = 0;

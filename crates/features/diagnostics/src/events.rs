@@ -93,10 +93,10 @@ fn subjects_of(text: &str) -> Vec<String> {
 }
 
 /// The namespace in the id of a service, if the text has one subject.
-fn namespace_of(text: &str) -> Option<String> {
+fn namespace_of(text: &str) -> Option<NamespaceId> {
     let parts: Vec<&str> = text.rsplitn(3, '@').collect();
     match parts[..] {
-        [namespace, _, _] if !text.contains(',') => Some(namespace.to_owned()),
+        [namespace, _, _] if !text.contains(',') => Some(NamespaceId::from_stored(namespace)),
         _ => None,
     }
 }

@@ -181,7 +181,7 @@ impl ChangeFilter {
             NamespacePart::Configs => self.add(ChangeKey::Configs(namespace)),
             NamespacePart::Rules => self.add(ChangeKey::Rules(namespace)),
             NamespacePart::Service(id) => {
-                let namespace = Some(namespace.to_owned());
+                let namespace = Some(NamespaceId::from_stored(namespace));
                 services = ServiceRef::new(id, &namespace, &None).find_all(view);
             }
             NamespacePart::Application(name) => {

@@ -47,7 +47,7 @@ struct WebhookTarget {
     #[serde(serialize_with = "Secret::serialize_exposed_option")]
     proxy: Option<Secret>,
     /// Empty for all namespaces and the cluster itself.
-    namespaces: Vec<String>,
+    namespaces: Vec<NamespaceId>,
     changes: bool,
 }
 

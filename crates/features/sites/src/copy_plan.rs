@@ -327,7 +327,7 @@ impl CopyPlanner {
 
 #[cfg(test)]
 mod tests {
-    use orana_core::Timestamp;
+    use orana_core::{NamespaceId, Timestamp};
     use orana_state::{Command, CommandAction, LogEntry};
 
     use super::*;
@@ -344,7 +344,7 @@ mod tests {
     /// In `changes`, `a:80` offers the instance `a` on port 80, and `-a` removes it.
     fn offer(path: &str, changes: &str) -> OfferedDirectory {
         let mut offered = OfferedDirectory {
-            namespace: "public".to_owned(),
+            namespace: NamespaceId::public(),
             path: path.to_owned(),
             ..OfferedDirectory::default()
         };

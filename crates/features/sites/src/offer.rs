@@ -87,7 +87,7 @@ impl<'a> PageBuilder<'a> {
         let directory = &change.directory;
         let offered = self.directories.entry(directory).or_insert_with(|| {
             let empty = OfferedDirectory {
-                namespace: directory.namespace.to_string(),
+                namespace: directory.namespace.clone(),
                 path: directory.path.to_string(),
                 ..OfferedDirectory::default()
             };

@@ -169,7 +169,7 @@ impl Sites {
     ) -> ApiResult<SitePolicyList> {
         let view = self.kernel.view(caller).await?;
         let mut policies = Vec::new();
-        for service in services_in(&view, request.namespace.as_deref()) {
+        for service in services_in(&view, request.namespace.as_ref()) {
             if let Some(policy) = policy_of(&view, &service.id)
                 && policy != api::SitePolicy::default()
             {

@@ -20,7 +20,7 @@ use orana_access::Caller;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, PrometheusTargets};
 use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service, describe_health};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::lookup::{may_read_details, services_in};
 use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
@@ -131,7 +131,7 @@ impl Traffic {
     pub async fn nacos_prometheus_targets(
         self: &Arc<Self>,
         caller: &Caller,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
         service: Option<String>,
     ) -> ApiResult<PrometheusTargetList> {
         let list = move |readable: &ReadableServices| nacos::list_targets(readable, service.as_deref());
@@ -141,7 +141,7 @@ impl Traffic {
     async fn list_targets(
         self: &Arc<Self>,
         caller: &Caller,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> ApiResult<PrometheusTargetList> {
         let permit = wait_for_turn(&self.target_listings, caller).await?;
@@ -149,7 +149,7 @@ impl Traffic {
         let caller = caller.clone();
         self.blocking(move |_| {
             let _permit = permit;
-            let mut services = services_in(&view, namespace.as_deref());
+            let mut services = services_in(&view, namespace.as_ref());
             services.retain(|service| may_read_details(service, &caller));
             Ok(list(&ReadableServices {
                 services,

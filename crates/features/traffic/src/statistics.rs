@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use orana_api::monitor::CallStatistics;
-use orana_core::Secret;
+use orana_core::{NamespaceId, Secret};
 use orana_kernel::reuse::reuse_time;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
@@ -87,12 +87,12 @@ impl CallRates {
     }
 
     /// The calls of a service, an application, or a caller and a service.
-    pub fn get(&self, namespace: &str, name: &str) -> Option<&CallTotals> {
+    pub fn get(&self, namespace: &NamespaceId, name: &str) -> Option<&CallTotals> {
         self.0.get(&format!("{namespace} {name}"))?.values().next()
     }
 
     /// Like [`CallRates::get`], for a row.
-    pub fn in_namespace(&self, namespace: &str, name: &str) -> CallStatistics {
+    pub fn in_namespace(&self, namespace: &NamespaceId, name: &str) -> CallStatistics {
         self.get(namespace, name)
             .map(|totals| totals.describe(1))
             .unwrap_or_default()

@@ -123,9 +123,7 @@ impl Catalog {
         let is_on_open_port = caller.account().is_none() && caller.origin().protocol == ProtocolKind::Nacos;
         let role = if is_on_open_port { Role::Client } else { Role::Operator };
         let write = label.to_creation(id);
-        let event = AuditEvent::NamespaceCreated {
-            namespace: id.to_string(),
-        };
+        let event = AuditEvent::NamespaceCreated { namespace: id.clone() };
         match self.write_namespace(caller, role, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::BadVersion)) => Err(exists()),
             written => written,
@@ -143,9 +141,7 @@ impl Catalog {
         label: &NamespaceLabel,
     ) -> Result<(), CatalogError> {
         let write = label.put(&[id.as_str()]);
-        let event = AuditEvent::NamespaceUpdated {
-            namespace: id.to_string(),
-        };
+        let event = AuditEvent::NamespaceUpdated { namespace: id.clone() };
         self.write_namespace(caller, Role::Operator, event, id, write).await
     }
 
@@ -155,9 +151,7 @@ impl Catalog {
     /// If the caller is no operator of all services, or this member cannot write.
     pub async fn delete_namespace(&self, caller: &Caller, id: &NamespaceId) -> Result<(), CatalogError> {
         let write = NamespaceLabel::delete(&[id.as_str()]);
-        let event = AuditEvent::NamespaceDeleted {
-            namespace: id.to_string(),
-        };
+        let event = AuditEvent::NamespaceDeleted { namespace: id.clone() };
         match self.write_namespace(caller, Role::Operator, event, id, write).await {
             Err(CatalogError::Rejected(RejectionReason::NoNode)) => Ok(()),
             written => written,

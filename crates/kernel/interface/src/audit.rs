@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use orana_catalog::{ConfigId, Records, configs_of};
 use orana_core::audit::RoutingChangeKind;
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_state::audit::AuditEntry;
 
 /// Selects the newest entries.
 #[derive(Default)]
 pub struct AuditQuery {
     /// `None` for all namespaces.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Leaves out the mappings and metadata that Dubbo applications write by themselves.
     pub hides_routine: bool,
     /// The earliest time.
@@ -33,7 +33,7 @@ impl AuditQuery {
                 && !(self.hides_routine && is_routine(entry))
                 && self
                     .namespace
-                    .as_deref()
+                    .as_ref()
                     .is_none_or(|namespace| concerns(entry, namespace))
                 && is_wanted(entry)
         };
@@ -42,9 +42,9 @@ impl AuditQuery {
 }
 
 /// A drain without a namespace concerns all of them.
-fn concerns(entry: &AuditEntry, namespace: &str) -> bool {
+fn concerns(entry: &AuditEntry, namespace: &NamespaceId) -> bool {
     let drain = entry.note.event.drain();
-    drain.is_some_and(|drain| drain.namespace.is_none()) || namespaces_of(entry).contains(namespace)
+    drain.is_some_and(|drain| drain.namespace.is_none()) || namespaces_of(entry).contains(namespace.as_str())
 }
 
 /// Whether Dubbo applications write this by themselves. The write of an operator is never routine.

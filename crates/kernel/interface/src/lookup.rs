@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller};
 use orana_api::service_id::ServiceIdParts;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{DEFAULT_GROUP, Instance, Service, ServiceId, View};
-use orana_core::{NamespaceId, ServiceKey, nearest_name};
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE, ServiceKey, nearest_name};
 use orana_state::Address;
 use orana_transport::{ApiError, ApiResult};
 
@@ -21,17 +20,17 @@ const MAX_COMPARED_NAMES: usize = 300;
 #[derive(Clone, Copy)]
 pub struct ServiceRef<'a> {
     id: &'a str,
-    namespace: Option<&'a str>,
+    namespace: Option<&'a NamespaceId>,
     group: Option<&'a str>,
     is_change: bool,
 }
 
 impl<'a> ServiceRef<'a> {
     /// The service `id`, optionally within a namespace and a group.
-    pub fn new(id: &'a str, namespace: &'a Option<String>, group: &'a Option<String>) -> ServiceRef<'a> {
+    pub fn new(id: &'a str, namespace: &'a Option<NamespaceId>, group: &'a Option<String>) -> ServiceRef<'a> {
         ServiceRef {
             id,
-            namespace: namespace.as_deref(),
+            namespace: namespace.as_ref(),
             group: group.as_deref(),
             is_change: false,
         }
@@ -81,7 +80,12 @@ impl<'a> ServiceRef<'a> {
     /// reveal whether another team has one.
     fn is_in_scope(&self, caller: &Caller) -> bool {
         let parts = ServiceIdParts::of(self.id);
-        let namespace = NamespaceId::from_stored(parts.namespace.or(self.namespace).unwrap_or(DEFAULT_NAMESPACE));
+        let namespace = NamespaceId::from_stored(
+            parts
+                .namespace
+                .or(self.namespace.map(NamespaceId::as_str))
+                .unwrap_or(PUBLIC_NAMESPACE),
+        );
         let key = ServiceKey::parse(parts.name);
         let id = ServiceId::new(
             &namespace,
@@ -96,7 +100,7 @@ impl<'a> ServiceRef<'a> {
     fn candidates<'s>(&self, services: &'s [Arc<Service>]) -> Vec<&'s Arc<Service>> {
         let key = ServiceKey::parse(self.id);
         let rank = |id: &ServiceId| {
-            let is_in_scope = self.namespace.is_none_or(|name| *id.namespace == *name)
+            let is_in_scope = self.namespace.is_none_or(|name| id.namespace == *name)
                 && self.group.is_none_or(|name| *id.group == *name);
             // Excludes almost all services without an allocation.
             if !is_in_scope || !self.id.contains(id.interface()) {
@@ -125,8 +129,8 @@ impl<'a> ServiceRef<'a> {
 }
 
 /// The services in one namespace, or in all.
-pub fn services_in(view: &View, namespace: Option<&str>) -> Vec<Arc<Service>> {
-    let is_wanted = |service: &&Arc<Service>| namespace.is_none_or(|name| *service.id.namespace == *name);
+pub fn services_in(view: &View, namespace: Option<&NamespaceId>) -> Vec<Arc<Service>> {
+    let is_wanted = |service: &&Arc<Service>| namespace.is_none_or(|name| service.id.namespace == *name);
     view.services().filter(is_wanted).cloned().collect()
 }
 
@@ -206,7 +210,7 @@ pub fn find_service(view: &View, caller: &Caller, wanted: ServiceRef<'_>) -> Api
     };
     if wanted.is_change && !wanted.names_namespace_of(&service.id) {
         return Err(ApiError::not_found(format!(
-            "there is no service `{id}` in the namespace `{DEFAULT_NAMESPACE}`; specify the namespace `{}` to change \
+            "there is no service `{id}` in the namespace `{PUBLIC_NAMESPACE}`; specify the namespace `{}` to change \
              it there",
             service.id.namespace
         )));
@@ -303,10 +307,11 @@ mod tests {
             ("a.B:3:", None, ""),
             ("a.Cart", Some("dev"), ""),
         ] {
+            let namespace = namespace.map(NamespaceId::from_stored);
             let wanted = ServiceRef {
                 is_change: false,
                 id,
-                namespace,
+                namespace: namespace.as_ref(),
                 group: None,
             };
             let named = wanted.named(&view);

@@ -70,7 +70,7 @@ pub fn visible_namespaces(view: &View, caller: &Caller) -> ApiResult<Vec<api::Na
         let has_configs = || caller.may_use_namespace(id) && !view.configs_in_use(id).is_empty();
         if is_granted || services > 0 || has_configs() {
             described.push(api::Namespace {
-                id: id.to_string(),
+                id: id.clone(),
                 name: name_of(&namespace).to_owned(),
                 description: namespace.label.clone().unwrap_or_default().description,
                 services,
@@ -116,7 +116,7 @@ impl Kernel {
     ///
     /// # Errors
     /// With the code `unknown-namespace`.
-    pub async fn check_namespaces(&self, caller: &Caller, ids: &[String], services: &[String]) -> ApiResult<()> {
+    pub async fn check_namespaces(&self, caller: &Caller, ids: &[NamespaceId], services: &[String]) -> ApiResult<()> {
         let named = ids.iter().map(|id| (id.as_str(), None));
         let of_services = services
             .iter()

@@ -3,13 +3,17 @@
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
-use orana_core::BoxFuture;
+use orana_core::{BoxFuture, NamespaceId};
 use orana_transport::ApiError;
 
 /// The requests of Nacos tools that run the same code as an operator's, with the same plan, audit entry and undo.
 pub trait NacosFeatures: Send + Sync {
     /// Catches up with the leader, and fails if the namespace does not exist.
-    fn check_namespace<'a>(&'a self, caller: &'a Caller, namespace: &'a str) -> BoxFuture<'a, Result<(), ApiError>>;
+    fn check_namespace<'a>(
+        &'a self,
+        caller: &'a Caller,
+        namespace: &'a NamespaceId,
+    ) -> BoxFuture<'a, Result<(), ApiError>>;
 
     /// Imports an archive of configs.
     fn import_configs<'a>(
@@ -29,7 +33,7 @@ pub trait NacosFeatures: Send + Sync {
     fn prometheus_targets<'a>(
         &'a self,
         caller: &'a Caller,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
         service: Option<String>,
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>>;
 }

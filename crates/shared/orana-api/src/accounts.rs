@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use orana_core::{Secret, Timestamp};
+use orana_core::{NamespaceId, Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, TextList, TimeSpan, parse_term};
@@ -351,7 +351,7 @@ pub struct CheckPermission {
     pub resource: Option<String>,
     /// The ID of the resource's namespace; `public` if absent. It need not exist.
     #[serde(rename = "in")]
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The group of the service or configuration; `DEFAULT_GROUP` if absent.
     pub group: Option<String>,
     /// Checks this user instead of the caller. Needs an administrator.

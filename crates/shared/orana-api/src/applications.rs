@@ -12,7 +12,7 @@ list_request! {
     /// Lists applications with their Dubbo versions. An application has a row for each of its namespaces.
     pub struct ListApplications {
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
     }
 }
 endpoint!(ListApplications => ApplicationList, GET "/v1/applications", Query);
@@ -58,7 +58,7 @@ list_request! {
         #[serde(skip)]
         pub name: String,
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
     }
 }
 endpoint!(GetApplication => ApplicationDetails, GET "/v1/applications/{name}", Query, path(name));
@@ -73,7 +73,7 @@ pub struct ApplicationDetails {
     /// Its name.
     pub name: String,
     /// The namespaces in which it runs.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The ids of the services that it provides.
     pub provides: Vec<String>,
     /// The ids of the services that it calls.
@@ -107,7 +107,7 @@ pub struct GetApplicationGraph {
     #[serde(skip)]
     pub name: String,
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(GetApplicationGraph => ApplicationGraph, GET "/v1/applications/{name}/graph", Query, path(name));
 
@@ -145,7 +145,7 @@ list_request! {
         #[serde(skip)]
         pub host: String,
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
     }
 }
 endpoint!(GetAddress => AddressDetails, GET "/v1/addresses/{host}", Query, path(host));

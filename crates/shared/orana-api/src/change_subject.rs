@@ -56,7 +56,7 @@ impl ChangeSubject {
             ["node", path] => return Some(ChangeSubject::Node(path.to_owned())),
             ["config", namespace, group, data_id] => {
                 return Some(ChangeSubject::Config(ConfigName {
-                    namespace: namespace.to_owned(),
+                    namespace: NamespaceId::from_stored(namespace),
                     group: group.to_owned(),
                     data_id: data_id.to_owned(),
                 }));

@@ -1,6 +1,6 @@
 //! Changes of rules and configurations: intents, their effect, undo, and the audit log.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::configs::ConfigName;
@@ -61,7 +61,7 @@ pub struct ApplyRuleTemplate {
     /// An application, for all services that it provides.
     pub application: Option<String>,
     /// The namespace of the services, unless their ids have it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Selects instances by `HOST` or `HOST:PORT`.
     pub address: Option<TextList>,
     /// The same as `address`.
@@ -286,7 +286,7 @@ pub struct AuditEntry {
     /// The object of the action, for display and search.
     pub subject: String,
     /// The namespaces that it concerns; empty if it concerns the server as a whole.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The reason that the client has given, or that of the rejection.
     pub reason: Option<String>,
     /// Whether it had an effect.
@@ -364,7 +364,7 @@ pub struct ListAudit {
     /// With `false`, `q` is searched only in the changed lines of rules, which is much faster.
     pub lines: Option<bool>,
     /// Only entries that concern this namespace.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// `false` leaves out the mappings and metadata that Dubbo applications write automatically.
     pub routine: Option<bool>,
     /// `true` leaves out the entries that changed no config or rule.

@@ -16,7 +16,7 @@ list_request! {
     pub struct ListClients {
         /// Only clients that use something in this namespace; all if absent. A client that uses nothing goes with
         /// the other clients of its host, or else with `public`.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Only clients of this protocol.
         pub protocol: Option<Protocol>,
     }
@@ -87,7 +87,7 @@ pub struct Client {
     /// The lease of its connection. That of a ZooKeeper session is the id of the session.
     pub lease: Option<String>,
     /// The namespaces in which it uses something.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The number of instances that it has registered.
     pub registrations: usize,
     /// The number of lists that it subscribes to.

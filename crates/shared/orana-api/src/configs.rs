@@ -4,7 +4,7 @@
 mod canary;
 mod drafts;
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::{ChangeResult, ValueChange};
@@ -31,7 +31,7 @@ impl PathField for ConfigName {
 
     fn read(_: &str, values: &PathValues) -> Result<ConfigName, Box<Problem>> {
         Ok(ConfigName {
-            namespace: String::read("namespace", values)?,
+            namespace: NamespaceId::read("namespace", values)?,
             group: String::read("group", values)?,
             data_id: String::read("data_id", values)?,
         })
@@ -115,7 +115,7 @@ list_request! {
     /// Lists the configurations that are not rules. `q` also searches their contents.
     pub struct ListConfigs {
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Only this group. Without it, the mappings and metadata that Dubbo writes automatically are skipped.
         pub group: Option<String>,
         /// Only this format, such as `yaml`.
@@ -221,7 +221,7 @@ list_request! {
     /// Lists the rules.
     pub struct ListRules {
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Only the rules that concern this service.
         pub service: Option<String>,
         /// Only the rules that concern the services of this application.
@@ -369,7 +369,7 @@ endpoint!(
 #[serde(deny_unknown_fields)]
 pub struct DeleteConfigs {
     /// Their namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// From 1 to 1,000 names, as `GROUP/DATA_ID`.
     #[serde(default)]
     pub configs: Vec<String>,

@@ -30,7 +30,7 @@ pub struct ExplainName {
     /// The name or ID of a service, `INTERFACE:VERSION:GROUP`, or a data ID.
     pub name: String,
     /// Its namespace; `public` if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group in the registry. If absent, `DEFAULT_GROUP` or the only group that has the name.
     pub group: Option<String>,
     /// Explains what these processes get, in whichever namespace and group they ask: a client ID, an application, a host,

@@ -21,9 +21,9 @@ pub struct Drain {
     #[serde(default)]
     pub remote_site: Option<String>,
     /// The only namespace in which it applies; `null` if it applies in all.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The namespaces of its services.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The number of the command that has started it.
     pub revision: Revision,
     /// Its start, in milliseconds since the Unix epoch.
@@ -88,7 +88,7 @@ pub struct DrainStatus {
     pub calls_last_minute: Option<u64>,
     /// The other namespaces in which the address is still serving. `safe` says nothing about their consumers.
     #[serde(default)]
-    pub serves_elsewhere: Vec<String>,
+    pub serves_elsewhere: Vec<NamespaceId>,
     /// The sites that follow this one.
     #[serde(default)]
     pub followers: Vec<FollowerDrain>,
@@ -128,7 +128,7 @@ list_request! {
     /// Lists the drained addresses.
     pub struct ListDrains {
         /// Only drains of services in this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
     }
 }
 endpoint!(ListDrains => DrainList, GET "/v1/drains", Query);
@@ -152,7 +152,7 @@ pub struct StartDrain {
     /// `HOST` or `HOST:PORT`.
     pub address: String,
     /// The drain applies only in this namespace; in all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The drain ends after this time.
     #[serde(rename = "for")]
     pub duration: Option<TimeSpan>,
@@ -178,7 +178,7 @@ pub struct GetDrain {
     #[serde(skip)]
     pub address: String,
     /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Waits this long, at most 2 minutes, until it is safe.
     pub wait: Option<TimeSpan>,
 }
@@ -193,7 +193,7 @@ pub struct EndDrain {
     #[serde(skip)]
     pub address: String,
     /// The namespace of the drain. If absent: the drain in all namespaces, or else the only one of the address.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// For the audit log.
     pub reason: Option<String>,
 }
@@ -204,7 +204,7 @@ endpoint!(EndDrain => EndedDrain, DELETE "/v1/drains/{address}", Query, path(add
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct EndedDrain {
     /// The namespace that the drain was limited to; `null` if it applied to all.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// `HOST` or `HOST:PORT`.
     pub address: String,
     /// The number of the command.
@@ -219,7 +219,7 @@ pub struct PreviewDrain {
     /// 1 to 100 of `HOST` or `HOST:PORT`, with commas between them.
     pub addresses: String,
     /// Only in this namespace; in all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(PreviewDrain => DrainPreview, GET "/v1/drain-preview", Query);
 
@@ -232,7 +232,7 @@ pub struct DrainPreview {
     /// The addresses without an instance. Their drain needs `force`.
     pub vacant: Vec<String>,
     /// The other namespaces in which the addresses keep serving.
-    pub serves_elsewhere: Vec<String>,
+    pub serves_elsewhere: Vec<NamespaceId>,
 }
 
 /// The effect of a drain on one service.

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use http::Method;
+use orana_core::NamespaceId;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -185,6 +186,16 @@ impl PathField for String {
     fn read(name: &str, values: &PathValues) -> Result<String, Box<Problem>> {
         let value = values.get(name).cloned();
         value.ok_or_else(|| Problem::field(name, "this field is required").into())
+    }
+}
+
+impl PathField for NamespaceId {
+    fn write(&self, name: &str, values: &mut PathValues) {
+        values.insert(name.to_owned(), self.to_string());
+    }
+
+    fn read(name: &str, values: &PathValues) -> Result<NamespaceId, Box<Problem>> {
+        String::read(name, values).map(|id| NamespaceId::from_stored(&id))
     }
 }
 

@@ -92,7 +92,7 @@ pub struct ListEvents {
     /// Addresses, hosts or names of services, with commas between them.
     pub subject: Option<String>,
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The earliest time.
     pub from: Option<PointInTime>,
     /// The latest time.

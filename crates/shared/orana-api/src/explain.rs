@@ -1,6 +1,6 @@
 //! Why a call of a consumer goes where it goes.
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::rules::{ConsumerName, RuleClause};
@@ -14,7 +14,7 @@ pub struct ExplainCall {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// `APPLICATION`, `APPLICATION@HOST` or `@HOST`; the first registered consumer if absent.
@@ -40,7 +40,7 @@ pub struct GetServiceUrls {
     #[serde(skip)]
     pub id: String,
     /// The namespace, unless `id` includes it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The group, unless `id` includes it.
     pub group: Option<String>,
 }

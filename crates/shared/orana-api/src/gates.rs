@@ -35,7 +35,7 @@ pub struct GateSettings {
 pub struct SetGate {
     /// The ID of the namespace.
     #[serde(skip)]
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// An application or `INTERFACE:VERSION:GROUP`, optionally followed by `@GROUP`. It need not exist yet. If absent,
     /// the gate applies to all services that have none of their own.
     pub service: Option<String>,
@@ -64,7 +64,7 @@ pub struct GateResult {
 pub struct DeleteGate {
     /// The ID of the namespace.
     #[serde(skip)]
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// As in [`SetGate`].
     pub service: Option<String>,
 }
@@ -76,7 +76,7 @@ endpoint!(DeleteGate => Written, DELETE "/v1/gates/{namespace}", Query, path(nam
 #[serde(deny_unknown_fields)]
 pub struct ListGates {
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(ListGates => GateList, GET "/v1/gates", Query);
 
@@ -127,7 +127,7 @@ pub struct GetReadiness {
     #[serde(skip)]
     pub address: String,
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The `revision` of the first response in which all instances were serving. Consumers need no newer list than
     /// that, so a busy service does not keep the caller waiting.
     pub revision: Option<Revision>,

@@ -19,7 +19,7 @@ pub struct GetInstance {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// `HOST:PORT` of the instance.
@@ -132,7 +132,7 @@ pub struct AddInstance {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// `HOST:PORT` of the instance.
@@ -159,7 +159,7 @@ pub struct RemoveInstance {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// `HOST:PORT` of the instance.

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Timestamp;
 use orana_core::audit::AuditEvent;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{Page, PointInTime, Side, TextList, TimeSpan};
@@ -65,7 +65,7 @@ display_as_name!(StatisticsSource);
 #[serde(deny_unknown_fields)]
 pub struct GetSeries {
     /// Only the calls in this namespace; that of `service`, or else all, if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The side that has reported the calls; providers, or else consumers, if absent.
     pub side: Option<Side>,
     /// Only this service.
@@ -137,7 +137,7 @@ list_request! {
     /// Lists calls by service, method, application or host, the most calls first.
     pub struct ListTop {
         /// Only the calls in this namespace; that of `service`, or else all, if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// What the rows are; services if absent.
         pub by: Option<Grouping>,
         /// The side that has reported the calls; providers, or else consumers, if absent.
@@ -194,7 +194,7 @@ pub struct TopRow {
 #[serde(deny_unknown_fields)]
 pub struct ListPrometheusTargets {
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Only this group of the registry; all if absent.
     pub group: Option<String>,
     /// Only these applications; all if absent.

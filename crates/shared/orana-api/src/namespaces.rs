@@ -1,5 +1,6 @@
 //! Creates, renames and deletes namespaces. [`ListNamespaces`](crate::services::ListNamespaces) lists them.
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 
 use crate::services::Namespace;
@@ -35,7 +36,7 @@ endpoint!(CreateNamespace => Namespace, POST "/v1/namespaces", Json);
 pub struct ChangeNamespace {
     /// The id of the namespace.
     #[serde(skip)]
-    pub id: String,
+    pub id: NamespaceId,
     /// Stays if absent.
     pub name: Option<String>,
     /// Stays if absent.
@@ -50,7 +51,7 @@ endpoint!(ChangeNamespace => Namespace, PATCH "/v1/namespaces/{id}", Json, path(
 pub struct DeleteNamespace {
     /// The id of the namespace.
     #[serde(skip)]
-    pub id: String,
+    pub id: NamespaceId,
     /// Only checks whether it can be deleted.
     #[serde(default)]
     pub dry_run: bool,

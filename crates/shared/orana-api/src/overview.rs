@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -19,7 +19,7 @@ use crate::services::{BlockingRule, ServiceState};
 #[serde(deny_unknown_fields)]
 pub struct GetOverview {
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(GetOverview => Overview, GET "/v1/overview", Query);
 
@@ -192,7 +192,7 @@ pub struct OpenProblem {
     /// The address of a member or a host, the id of a service, or the data ID of a rule.
     pub subject: String,
     /// The namespaces that it concerns.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The consumers of a service, or the registrations of a host.
     pub count: Option<usize>,
     /// The applications that call the service.
@@ -291,7 +291,7 @@ pub struct Search {
     /// Words that must all occur, in any case. `*` and `?` are wildcards.
     pub q: String,
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(Search => SearchResult, GET "/v1/search", Query);
 
@@ -342,7 +342,7 @@ pub struct SearchHit {
     /// The address, the name, the id of the service, or the key.
     pub id: String,
     /// `null` for an address.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The group of a service or a configuration.
     pub group: Option<String>,
     /// The data ID of a configuration.

@@ -1,6 +1,6 @@
 //! What operators do about the problems in the overview: mute them, or retire a service.
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{TimeSpan, Written};
@@ -82,7 +82,7 @@ pub struct RetireService {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// For other operators and the audit log.
     pub reason: Option<String>,
 }

@@ -354,7 +354,7 @@ endpoint!(ChangeRollout => Rollout, PATCH "/v1/configs/{namespace}/{group}/{data
 #[serde(deny_unknown_fields)]
 pub struct ListRollouts {
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(ListRollouts => RolloutList, GET "/v1/rollouts", Query);
 
@@ -402,7 +402,7 @@ pub struct NamespaceRolloutPolicy {
 pub struct SetRolloutPolicy {
     /// The ID of the namespace.
     #[serde(skip)]
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Replaces the whole policy.
     #[serde(default)]
     pub policy: RolloutPolicy,
@@ -416,6 +416,6 @@ endpoint!(SetRolloutPolicy => Written, PUT "/v1/rollout-policies/{namespace}", J
 pub struct DeleteRolloutPolicy {
     /// The ID of the namespace.
     #[serde(skip)]
-    pub namespace: String,
+    pub namespace: NamespaceId,
 }
 endpoint!(DeleteRolloutPolicy => Written, DELETE "/v1/rollout-policies/{namespace}", Query, path(namespace));

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -155,7 +155,7 @@ pub struct SwitchRule {
     #[serde(skip)]
     pub data_id: String,
     /// Its namespace; `public` if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Whether it shall be in force.
     pub enabled: bool,
     /// Only shows the effect.

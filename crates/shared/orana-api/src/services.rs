@@ -13,8 +13,6 @@ use crate::processes::{Consumer, ServiceInstance};
 use crate::rules::{ConsumerName, RuleClause};
 use crate::{Page, Protocol, Written};
 
-/// The namespace of clients that do not specify one.
-pub const DEFAULT_NAMESPACE: &str = orana_core::PUBLIC_NAMESPACE;
 /// The group of clients that do not specify one.
 pub const DEFAULT_GROUP: &str = "DEFAULT_GROUP";
 
@@ -205,7 +203,7 @@ pub struct NamespaceList {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Namespace {
     /// The name that clients send, such as `public`.
-    pub id: String,
+    pub id: NamespaceId,
     /// The name for people.
     pub name: String,
     /// Empty if it has none.
@@ -225,7 +223,7 @@ list_request! {
     /// Lists services with their numbers. With `sort=worst`, those that need an operator come first.
     pub struct ListServices {
         /// Only this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Only this group of the registry.
         pub group: Option<String>,
         /// Only this Dubbo group.
@@ -287,7 +285,7 @@ pub struct GetService {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
 }
@@ -351,7 +349,7 @@ pub struct RemoveService {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// For the audit log.
@@ -366,7 +364,7 @@ list_request! {
         #[serde(skip)]
         pub id: String,
         /// Its namespace, unless `id` has it.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Its group, unless `id` has it.
         pub group: Option<String>,
     }
@@ -396,7 +394,7 @@ pub struct ChangeInstance {
     #[serde(skip)]
     pub address: String,
     /// The namespace of the service, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// The group of the service, unless `id` has it.
     pub group: Option<String>,
     /// Whether the instance may serve calls.
@@ -435,7 +433,7 @@ list_request! {
         #[serde(skip)]
         pub id: String,
         /// Its namespace, unless `id` has it.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
         /// Its group, unless `id` has it.
         pub group: Option<String>,
     }
@@ -462,7 +460,7 @@ pub struct CompareInstances {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// 2 to 8 addresses, with commas between them.

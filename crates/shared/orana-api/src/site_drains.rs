@@ -2,7 +2,7 @@
 //!
 //! A link goes one way, so the follower asks for the running drains and reports on them: [`ReportDrains`].
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::TimeSpan;
@@ -185,7 +185,7 @@ pub struct OpenDrain {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DrainedDirectory {
     /// Its namespace, as it is stored.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its path in the tree.
     pub path: String,
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 /// The paths for which the key of a link is valid.
@@ -66,7 +66,7 @@ pub struct OfferPage {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct OfferedDirectory {
     /// Its namespace, as it is stored.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Its path in the tree.
     pub path: String,
     /// Stands for the account that has registered one of `instances`. A nearly full site limits the copies of each

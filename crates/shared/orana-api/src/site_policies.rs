@@ -1,6 +1,6 @@
 //! When the clients of a service get the instances of other sites, and why they do or do not get them now.
 
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -17,7 +17,7 @@ pub struct GetServiceSites {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
 }
@@ -33,7 +33,7 @@ pub struct SetSitePolicy {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
     /// The new policy.
@@ -102,7 +102,7 @@ pub struct RemoteInstances {
 #[serde(deny_unknown_fields)]
 pub struct ListSitePolicies {
     /// Only this namespace; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 endpoint!(ListSitePolicies => SitePolicyList, GET "/v1/site-policies", Query);
 

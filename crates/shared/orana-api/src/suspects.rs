@@ -39,7 +39,7 @@ list_request! {
     /// Lists the instances whose clients may have exited.
     pub struct ListSuspects {
         /// Only those in this namespace; all if absent.
-        pub namespace: Option<String>,
+        pub namespace: Option<NamespaceId>,
     }
 }
 endpoint!(ListSuspects => SuspectList, GET "/v1/suspects", Query);
@@ -63,7 +63,7 @@ pub struct ReleaseSuspects {
     /// Only those of this service; all if absent.
     pub service: Option<String>,
     /// Only those in this namespace.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// For the audit log.
     pub reason: Option<String>,
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use orana_core::NamespaceId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -15,7 +16,7 @@ pub struct CallMethod {
     /// The id or the name of a Dubbo service.
     pub service: String,
     /// Its namespace, unless the id has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless the id has it.
     pub group: Option<String>,
     /// The name of the method.

@@ -1,6 +1,6 @@
 //! One timeline of instances, configs, rules, drains and members, with the delivery of each change.
 
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::AuditEntry;
@@ -34,7 +34,7 @@ pub struct GetTimeline {
     /// Words that must all occur in the names, addresses or user of an event, in any case.
     pub q: Option<String>,
     /// Only this namespace, and the events of members; all if absent.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Only this type.
     #[serde(rename = "type")]
     pub event_type: Option<EventType>,

@@ -1,6 +1,6 @@
 //! Where the calls of a service come from, how they spread over its instances, and what its providers call.
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::Message;
@@ -17,7 +17,7 @@ pub struct GetTraffic {
     #[serde(skip)]
     pub id: String,
     /// Its namespace, unless `id` has it.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Its group, unless `id` has it.
     pub group: Option<String>,
 }

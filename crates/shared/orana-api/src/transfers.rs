@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
@@ -48,7 +48,7 @@ display_as_name!(ConflictPolicy);
 #[serde(deny_unknown_fields)]
 pub struct ImportConfigs {
     /// The namespace that gets them.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Imports every namespace of a SQL dump, and creates the missing ones; `namespace` must then be `public`. Otherwise
     /// only `namespace` is written: it gets its own configs from the dump, or those of the dump's only namespace.
     #[serde(default)]
@@ -77,14 +77,14 @@ endpoint!(ImportConfigs => TransferPlan, POST "/v1/transfers/import", Json, dry_
 #[serde(deny_unknown_fields)]
 pub struct CloneConfigs {
     /// The namespace that has them.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Only this group.
     pub group: Option<String>,
     /// Only these, each as `GROUP/DATA_ID`.
     #[serde(default)]
     pub configs: Vec<String>,
     /// The namespace that gets the copies.
-    pub to: String,
+    pub to: NamespaceId,
     /// The group of all copies. Each keeps its group if absent.
     pub to_group: Option<String>,
     /// Other names for single copies, from `GROUP/DATA_ID` to `GROUP/DATA_ID`.
@@ -113,7 +113,7 @@ pub struct TransferPlan {
     /// The new configurations, then the changed ones, then the others.
     pub configs: Vec<PlannedConfig>,
     /// The IDs of the namespaces that the import of a SQL dump creates. An undo does not delete them.
-    pub new_namespaces: Vec<String>,
+    pub new_namespaces: Vec<NamespaceId>,
     /// What is not transferred, whatever the policy is.
     pub skipped: Vec<SkippedFile>,
 }
@@ -201,7 +201,7 @@ pub struct SkippedFile {
 #[serde(deny_unknown_fields)]
 pub struct ExportConfigs {
     /// The namespace that has them.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Only this group.
     pub group: Option<String>,
     /// Only these, each as `GROUP/DATA_ID`.
@@ -238,9 +238,9 @@ pub struct ExportedConfigs {
 #[serde(deny_unknown_fields)]
 pub struct CompareNamespaces {
     /// The first namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The second namespace.
-    pub with: String,
+    pub with: NamespaceId,
     /// Only this group.
     pub group: Option<String>,
     /// Only this configuration, as `GROUP/DATA_ID`.

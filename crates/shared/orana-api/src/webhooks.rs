@@ -1,6 +1,6 @@
 //! Webhook targets, which are told about problems, recoveries and changes. URLs and secrets are never returned.
 
-use orana_core::{Revision, Secret, Timestamp};
+use orana_core::{NamespaceId, Revision, Secret, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::Written;
@@ -52,7 +52,7 @@ pub struct Webhook {
     /// The host in its URL. The rest of the URL is a secret.
     pub host: String,
     /// The namespaces that it is told about; if empty, all namespaces and the cluster itself.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// Whether it is also told about changes.
     pub changes: bool,
     /// The latest 20 attempts, the newest one first.
@@ -94,7 +94,7 @@ pub struct AddWebhook {
     pub proxy: Option<Secret>,
     /// Only these namespaces; if empty, all namespaces and the cluster itself.
     #[serde(default)]
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// Also sends changes of configs, rules, instances and drains, without their content.
     #[serde(default)]
     pub changes: bool,

@@ -12,7 +12,7 @@ mod truncate;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Revision;
+use crate::{NamespaceId, Revision};
 
 pub use self::subjects::{
     AuditedAccount, AuditedInstance, AuditedProblem, AuditedService, ConfigName, DrainId, LoginMethod, RolloutStep,
@@ -47,19 +47,19 @@ pub enum AuditEvent {
     /// Configurations were imported from files or a database dump.
     ConfigsImported {
         /// The target namespace, unless the files specified their own namespaces.
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
     },
     /// Configurations were copied to another namespace or group.
     ConfigsCloned {
         /// The source namespace.
-        from: String,
+        from: NamespaceId,
         /// The target namespace.
-        to: String,
+        to: NamespaceId,
     },
     /// Configurations were exported.
     ConfigsExported {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
     },
     /// A canary release was started or updated.
     CanaryStarted(ConfigName),
@@ -121,22 +121,22 @@ pub enum AuditEvent {
         /// The service, if the request was limited to one.
         service: Option<AuditedService>,
         /// The namespace, if the request specified one.
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
     },
     /// A namespace was created.
     NamespaceCreated {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
     },
     /// The name or description of a namespace was changed.
     NamespaceUpdated {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
     },
     /// A namespace was deleted.
     NamespaceDeleted {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
     },
     /// This site started to follow another site.
     SiteAdded {
@@ -267,14 +267,14 @@ pub enum AuditEvent {
     /// The default rollout policy of a namespace was set or deleted.
     RolloutPolicyChanged {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
         /// Whether it was deleted.
         deleted: bool,
     },
     /// A readiness gate was set or deleted.
     GateChanged {
         /// The ID of the namespace.
-        namespace: String,
+        namespace: NamespaceId,
         /// The name of the service, unless the gate is that of the whole namespace.
         service: Option<String>,
         /// Whether it was deleted.

@@ -118,6 +118,12 @@ fn is_valid_name(name: &str) -> bool {
     (1..=NamespaceId::MAX_BYTES).contains(&name.len()) && name.bytes().all(is_allowed)
 }
 
+impl AsRef<str> for NamespaceId {
+    fn as_ref(&self) -> &str {
+        self.as_str()
+    }
+}
+
 impl Deref for NamespaceId {
     type Target = str;
 

@@ -2,7 +2,7 @@
 
 use anyhow::ensure;
 use orana_api::overview::GetOverview;
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::http;
 use orana_tests::clients::protocol_clients::ProtocolClients;
@@ -116,7 +116,7 @@ fn the_overview_shows_the_totals_before_and_after_a_crash() {
         let cart = SpringProcess::start(ports, "cart", "127.0.1.2")?;
         cart.subscribe("ship")?;
         let query = GetOverview {
-            namespace: Some("public".to_owned()),
+            namespace: Some(NamespaceId::public()),
         };
         let wait_for_trend = |sampled, current| {
             eventually(TIMEOUT, || {

@@ -7,6 +7,7 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 use orana_api::webhooks::{AddWebhook, WebhookFormat};
+use orana_core::NamespaceId;
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::scenario::eventually;
@@ -77,7 +78,7 @@ fn target(name: &str, port: u16) -> AddWebhook {
         name: name.to_owned(),
         url: format!("http://127.0.0.1:{port}{SECRET_PATH}").into(),
         secret: Some(SECRET.into()),
-        namespaces: vec!["public".to_owned()],
+        namespaces: vec![NamespaceId::public()],
         ..AddWebhook::default()
     }
 }

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use orana_api::PointInTime;
+use orana_core::NamespaceId;
 
 use crate::args::grammar::parse_time;
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
@@ -30,7 +31,7 @@ pub(crate) struct PeriodArgs {
 
 impl ScopeArgs {
     /// The namespace filter for a request about `subject`, which may be a service ID.
-    pub(crate) fn namespace(&self, subject: Option<&str>) -> Result<Option<String>, CommandError> {
+    pub(crate) fn namespace(&self, subject: Option<&str>) -> Result<Option<NamespaceId>, CommandError> {
         self.all.or(|| self.namespace.of_subject(&self.client, subject))
     }
 }

@@ -2,14 +2,12 @@
 
 use clap::Args;
 use orana_api::services::{ListNamespaces, Namespace};
+use orana_core::NamespaceId;
 
 use crate::args::server_args::ServerArgs;
 use crate::args::service_name::ServiceName;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
-
-/// The id of the namespace that always exists.
-pub(crate) const PUBLIC: &str = "public";
 
 /// Marks an ID that is also the name of another namespace. An ID cannot contain a colon.
 const ID_PREFIX: &str = "id:";
@@ -45,8 +43,8 @@ impl AllNamespacesArgs {
     /// The namespace filter of a request: `None` with `-A`, otherwise the ID that `selected` returns.
     pub(crate) fn or(
         self,
-        selected: impl FnOnce() -> Result<String, CommandError>,
-    ) -> Result<Option<String>, CommandError> {
+        selected: impl FnOnce() -> Result<NamespaceId, CommandError>,
+    ) -> Result<Option<NamespaceId>, CommandError> {
         if self.all_namespaces {
             Ok(None)
         } else {
@@ -62,7 +60,7 @@ impl ClusterWideArgs {
     }
 
     /// The ID of the selected namespace, or `None` for all.
-    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<String>, CommandError> {
+    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<NamespaceId>, CommandError> {
         match &self.namespace {
             Some(name) => self.all.or(|| namespace_id(server, name)),
             None => Ok(None),
@@ -77,13 +75,13 @@ impl NamespaceArgs {
     }
 
     /// The id of the namespace; `None` without `-n`. `server` may be the `OperatorArgs`.
-    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<String>, CommandError> {
+    pub(crate) fn resolve(&self, server: &impl AsRef<ServerArgs>) -> Result<Option<NamespaceId>, CommandError> {
         let name = self.namespace.as_deref();
         name.map(|name| namespace_id(server, name)).transpose()
     }
 
     /// The ID of the namespace from `-n`, or else the default namespace.
-    pub(crate) fn or_default(&self, server: &impl AsRef<ServerArgs>) -> Result<String, CommandError> {
+    pub(crate) fn or_default(&self, server: &impl AsRef<ServerArgs>) -> Result<NamespaceId, CommandError> {
         match self.resolve(server)? {
             Some(id) => Ok(id),
             None => server.as_ref().default_namespace(),
@@ -98,14 +96,14 @@ impl NamespaceArgs {
         &self,
         server: &impl AsRef<ServerArgs>,
         service: &ServiceName,
-    ) -> Result<String, CommandError> {
+    ) -> Result<NamespaceId, CommandError> {
         let Some(in_name) = &service.namespace else {
             return self.or_default(server);
         };
         let given = self.resolve(server)?;
         // `-n id:ID` settles what the same word means in the service's ID.
-        if given.as_ref() == Some(in_name) {
-            return Ok(in_name.clone());
+        if given.as_deref() == Some(in_name) {
+            return Ok(NamespaceId::from_stored(in_name));
         }
         let in_name = namespace_id(server, in_name)?;
         match given {
@@ -122,7 +120,7 @@ impl NamespaceArgs {
         &self,
         server: &impl AsRef<ServerArgs>,
         subject: Option<&str>,
-    ) -> Result<String, CommandError> {
+    ) -> Result<NamespaceId, CommandError> {
         match subject.and_then(|subject| subject.parse().ok()) {
             Some(service) => self.of_service(server, &service),
             None => self.or_default(server),
@@ -143,7 +141,7 @@ pub(crate) fn describe_namespaces(ids: impl IntoIterator<Item = impl AsRef<str>>
 }
 
 /// Explains an empty list, because the usual cause is looking in the wrong namespace.
-pub(crate) fn note_if_empty(count: usize, namespace: Option<&str>) {
+pub(crate) fn note_if_empty(count: usize, namespace: Option<&NamespaceId>) {
     if let (0, Some(namespace)) = (count, namespace) {
         print::note(format_args!(
             "nothing found in namespace `{namespace}`; use -A to include all namespaces"
@@ -152,14 +150,14 @@ pub(crate) fn note_if_empty(count: usize, namespace: Option<&str>) {
 }
 
 /// The id of the namespace with this id or name. An unknown one is an error that lists the known ones.
-pub(crate) fn namespace_id(server: &impl AsRef<ServerArgs>, name: &str) -> Result<String, CommandError> {
+pub(crate) fn namespace_id(server: &impl AsRef<ServerArgs>, name: &str) -> Result<NamespaceId, CommandError> {
     let list = server.as_ref().send(&ListNamespaces { brief: true })?;
-    find_namespace(&list.namespaces, name).map(str::to_owned)
+    find_namespace(&list.namespaces, name).cloned()
 }
 
 /// The only namespace with `name` as its ID or its name. Neither takes precedence: any client can make an ID exist by
 /// using it, and an operator can give a name that someone else's scripts use as an ID.
-pub(crate) fn find_namespace<'a>(namespaces: &'a [Namespace], name: &str) -> Result<&'a str, CommandError> {
+pub(crate) fn find_namespace<'a>(namespaces: &'a [Namespace], name: &str) -> Result<&'a NamespaceId, CommandError> {
     let is_meant = |namespace: &&Namespace| match name.strip_prefix(ID_PREFIX) {
         Some(id) => namespace.id == id,
         None => namespace.is_called(name),
@@ -193,8 +191,8 @@ pub(crate) fn exact_id(id: &str) -> String {
 }
 
 fn describe(Namespace { id, name, .. }: &Namespace) -> String {
-    if name.is_empty() || name == id {
-        id.clone()
+    if name.is_empty() || id == name {
+        id.to_string()
     } else {
         format!("{id} ({name})")
     }
@@ -208,7 +206,7 @@ mod tests {
     fn a_namespace_is_found_by_its_id_or_by_a_unique_name() {
         let names = [("public", "dev"), ("dev", "开发环境"), ("a", "test"), ("b", "test")];
         let namespaces = names.map(|(id, name)| Namespace {
-            id: id.to_owned(),
+            id: NamespaceId::from_stored(id),
             name: name.to_owned(),
             ..Namespace::default()
         });
@@ -221,7 +219,8 @@ mod tests {
             ("test", None),
             ("prod", None),
         ] {
-            assert_eq!(find_namespace(&namespaces, name).ok(), expected, "{name}");
+            let found = find_namespace(&namespaces, name).ok();
+            assert_eq!(found.map(NamespaceId::as_str), expected, "{name}");
         }
     }
 }

@@ -14,11 +14,10 @@ use orana_api::client::{
 };
 use orana_api::status::GetStatus;
 use orana_api::{EncodedRequest, Endpoint};
-use orana_core::{Secret, ServiceUrl, mask_credentials};
+use orana_core::{NamespaceId, Secret, ServiceUrl, mask_credentials};
 use orana_tls::{TlsClient, TlsClientFiles};
 use tokio::time::{sleep, timeout};
 
-use crate::args::namespace_args::PUBLIC;
 use crate::args::tls_args::{TlsArgs, client_of_url, load_client};
 use crate::connection::contexts::{SavedContext, SavedContexts};
 use crate::connection::local_member::LocalPort;
@@ -140,9 +139,9 @@ impl ServerArgs {
     }
 
     /// The ID of the namespace that commands use without `-n`.
-    pub(crate) fn default_namespace(&self) -> Result<String, CommandError> {
+    pub(crate) fn default_namespace(&self) -> Result<NamespaceId, CommandError> {
         let saved = self.saved_context()?.and_then(|context| context.namespace);
-        Ok(saved.unwrap_or_else(|| PUBLIC.to_owned()))
+        Ok(saved.unwrap_or(NamespaceId::public()))
     }
 
     /// Names the server, as `--server` does.

@@ -2,9 +2,9 @@
 
 use clap::Args;
 use orana_api::accounts::{GetSession, Role};
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 
-use crate::args::namespace_args::{NamespaceArgs, PUBLIC};
+use crate::args::namespace_args::NamespaceArgs;
 use crate::args::server_args::ServerArgs;
 use crate::args::service_name::ServiceName;
 use crate::connection::server_target::{Credentials, ServerTarget};
@@ -51,7 +51,7 @@ impl SourceArgs {
     }
 
     /// The ID of the namespace in which to look for this service.
-    pub(crate) fn namespace_of(&self, name: &ServiceName) -> Result<String, CommandError> {
+    pub(crate) fn namespace_of(&self, name: &ServiceName) -> Result<NamespaceId, CommandError> {
         self.namespace.of_service(&self.server, name)
     }
 
@@ -59,11 +59,11 @@ impl SourceArgs {
     /// `None` in namespaces that `orana://` does not serve.
     pub(crate) fn server_as_registry(
         &self,
-        namespace: &str,
+        namespace: &NamespaceId,
         name: &ServiceName,
     ) -> Result<Option<Registries>, CommandError> {
         // A subscription returns secrets, which a viewer may not read.
-        if namespace != PUBLIC || self.server.send(&GetSession::default())?.role < Some(Role::Reader) {
+        if !namespace.is_public() || self.server.send(&GetSession::default())?.role < Some(Role::Reader) {
             return Ok(None);
         }
         let url = registry_url(self.server.target()?, name.registry_group.as_deref());

@@ -76,7 +76,7 @@ impl ListArgs {
             size: Some(MAX_PAGE_SIZE),
             ..ListApplications::default()
         })?;
-        note_if_empty(list.page.total, namespace.as_deref());
+        note_if_empty(list.page.total, namespace.as_ref());
         let rows = list.applications.iter().map(|one| {
             row([
                 &one.name,

@@ -4,6 +4,7 @@ mod test_login;
 
 use clap::{Args, Subcommand};
 use orana_api::accounts::{BindingDecision, BindingEffect, CheckPermission, Permission, Role};
+use orana_core::NamespaceId;
 
 use self::test_login::TestLoginArgs;
 use crate::args::grammar::one_of;
@@ -69,7 +70,7 @@ impl AuthCommand {
             // The namespaces that an account cannot see are the ones it asks about most.
             Some(name) => match namespace_id(client, &name) {
                 Err(ambiguous @ CommandError::Message(FailureKind::Usage, _)) => return Err(ambiguous),
-                found => found.unwrap_or(name),
+                found => found.unwrap_or_else(|_| NamespaceId::from_stored(&name)),
             },
             None => client.as_ref().default_namespace()?,
         };

@@ -76,7 +76,7 @@ impl ClientCommand {
             size: Some(MAX_PAGE_SIZE),
             ..ListClients::default()
         })?;
-        note_if_empty(list.page.total, namespace.as_deref());
+        note_if_empty(list.page.total, namespace.as_ref());
         for member in &list.unresponsive_members {
             print::note(format_args!("{member} is not responding, so its clients are missing"));
         }

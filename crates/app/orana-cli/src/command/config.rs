@@ -13,6 +13,7 @@ mod write;
 use clap::{Args, Subcommand};
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListConfigs};
+use orana_core::NamespaceId;
 
 pub(super) use self::name::{ConfigScope, NameArgs};
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
@@ -99,7 +100,8 @@ impl ConfigCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         let client = &self.client;
         let namespace = self.namespace.resolve(client)?;
-        let or_default = |namespace: Option<String>| namespace.map_or_else(|| client.as_ref().default_namespace(), Ok);
+        let or_default =
+            |namespace: Option<NamespaceId>| namespace.map_or_else(|| client.as_ref().default_namespace(), Ok);
         let scope = |namespace| ConfigScope {
             client,
             namespace,
@@ -112,7 +114,7 @@ impl ConfigCommand {
             }
             ConfigAction::Import(arguments) => {
                 // The namespace of a context limits a SQL dump just as `-n` does.
-                let of_context = Some(or_default(None)?).filter(|id| id != crate::args::namespace_args::PUBLIC);
+                let of_context = Some(or_default(None)?).filter(|id| !id.is_public());
                 arguments.run(client, namespace.or(of_context)).map(drop)
             }
             ConfigAction::Export(arguments) => arguments.run(client, or_default(namespace)?),
@@ -140,7 +142,7 @@ impl ContentAction {
 }
 
 impl ListArgs {
-    fn run(self, client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+    fn run(self, client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
         let list = client.send(&ListConfigs {
             namespace: namespace.clone(),
             group: self.group,
@@ -152,7 +154,7 @@ impl ListArgs {
             size: Some(MAX_PAGE_SIZE),
             ..ListConfigs::default()
         })?;
-        note_if_empty(list.page.total, namespace.as_deref());
+        note_if_empty(list.page.total, namespace.as_ref());
         if !list.complete {
             print::note(
                 "warning: the search timed out before it covered all configurations; specify a namespace or a group",

@@ -2,11 +2,12 @@
 
 use clap::{Args, Subcommand};
 use orana_api::accounts::LogOut;
+use orana_core::PUBLIC_NAMESPACE;
 use orana_tls::TlsClientFiles;
 use serde::Serialize;
 
 use super::login::send;
-use crate::args::namespace_args::{PUBLIC, namespace_id};
+use crate::args::namespace_args::namespace_id;
 use crate::args::output_args::OutputArgs;
 use crate::args::server_args::ServerArgs;
 use crate::connection::contexts::{SavedContext, SavedContexts};
@@ -124,7 +125,7 @@ fn to_rows(saved: &SavedContexts) -> Vec<ContextRow<'_>> {
             (None, Some(_)) => "(token)",
             (None, None) => "(none)",
         },
-        namespace: context.namespace.as_deref().unwrap_or(PUBLIC),
+        namespace: context.namespace.as_deref().unwrap_or(PUBLIC_NAMESPACE),
         current: saved.current.as_ref() == Some(name),
     });
     contexts.collect()

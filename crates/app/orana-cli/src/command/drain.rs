@@ -11,6 +11,7 @@ use orana_api::drains::{
 use orana_api::site_drains::{PreviewSiteDrain, StartSiteDrain, WHOLE_SITE};
 use orana_api::sites::ListSites;
 use orana_api::{Endpoint, MAX_PAGE_SIZE, TimeSpan};
+use orana_core::NamespaceId;
 
 use self::progress::{describe, subject, warnings};
 use crate::args::grammar::{parse_address, parse_duration};
@@ -129,7 +130,12 @@ impl DrainCommand {
     }
 
     /// `name` stands for the drain in the message; by default its address.
-    fn end_drain(&self, address: &str, name: Option<String>, namespace: Option<String>) -> Result<(), CommandError> {
+    fn end_drain(
+        &self,
+        address: &str,
+        name: Option<String>,
+        namespace: Option<NamespaceId>,
+    ) -> Result<(), CommandError> {
         let ended = self.client.send(&EndDrain {
             address: address.to_owned(),
             namespace,
@@ -167,7 +173,7 @@ impl DrainCommand {
         self.client.print_rows(preview, headings, rows, None)
     }
 
-    fn list(&self, namespace: Option<String>) -> Result<(), CommandError> {
+    fn list(&self, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
         let list = self.client.send(&ListDrains {
             namespace,
             size: Some(MAX_PAGE_SIZE),

@@ -58,12 +58,12 @@ fn events(arguments: EventArgs) -> Result<(), CommandError> {
         size: Some(arguments.period.limit),
         format: None,
     })?;
-    note_if_empty(timeline.page.total, namespace.as_deref());
+    note_if_empty(timeline.page.total, namespace.as_ref());
     let rows = timeline.events.iter().map(|event| {
         let (author, namespaces) = match (&event.instance, &event.change) {
             (Some(entry), _) => (
                 entry.user.as_ref().or(entry.client.as_ref()),
-                vec![entry.namespace.to_string()],
+                vec![entry.namespace.clone()],
             ),
             (_, Some(entry)) => (entry.user.as_ref().or(entry.client.as_ref()), entry.namespaces.clone()),
             _ => (None, Vec::new()),

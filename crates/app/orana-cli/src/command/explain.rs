@@ -12,8 +12,8 @@ use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 use orana_api::rules::ConsumerName;
 use orana_api::site_policies::GetServiceSites;
-use orana_core::ServiceKey;
 use orana_core::registry::empty_parameter_note;
+use orana_core::{NamespaceId, ServiceKey};
 
 use super::call::parse_arguments;
 use crate::args::output_args::OutputArgs;
@@ -132,7 +132,7 @@ impl ExplainCommand {
     }
 
     /// Why calls leave this site or stay. The explanation is useful without that, and it reports an unknown service itself.
-    fn site_reasons(&self, id: String, namespace: String) -> Vec<Message> {
+    fn site_reasons(&self, id: String, namespace: NamespaceId) -> Vec<Message> {
         let request = GetServiceSites {
             id,
             namespace: Some(namespace),

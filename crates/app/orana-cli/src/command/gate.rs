@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use orana_api::TimeSpan;
 use orana_api::gates::{DeleteGate, Gate, GateSettings, ListGates, SetGate};
+use orana_core::NamespaceId;
 
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
@@ -69,7 +70,7 @@ struct SetArgs {
     exempt: bool,
 }
 
-fn describe_subject(service: Option<&str>, namespace: &str) -> String {
+fn describe_subject(service: Option<&str>, namespace: &NamespaceId) -> String {
     match service {
         Some(service) => format!("`{service}` in namespace `{namespace}`"),
         None => format!("all services in namespace `{namespace}`"),
@@ -131,11 +132,11 @@ fn describe_probe(gate: &Gate) -> String {
     }
 }
 
-fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
     let list = client.send(&ListGates {
         namespace: namespace.clone(),
     })?;
-    note_if_empty(list.gates.len(), namespace.as_deref());
+    note_if_empty(list.gates.len(), namespace.as_ref());
     let rows = list.gates.iter().map(|gate| {
         row([
             &gate.namespace,

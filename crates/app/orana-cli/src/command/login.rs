@@ -9,6 +9,7 @@ use orana_api::Endpoint;
 use orana_api::accounts::{GetSession, LogIn};
 use orana_api::services::ListNamespaces;
 use orana_api::sso::PERSONAL_TOKEN_PATH;
+use orana_core::NamespaceId;
 
 use super::context::{discard_session, end_session};
 use crate::args::namespace_args::find_namespace;
@@ -123,9 +124,9 @@ impl LoginCommand {
     }
 }
 
-fn resolve_namespace(target: &ServerTarget, name: &str) -> Result<String, CommandError> {
+fn resolve_namespace(target: &ServerTarget, name: &str) -> Result<NamespaceId, CommandError> {
     let list = send(target, &ListNamespaces { brief: true })?;
-    find_namespace(&list.namespaces, name).map(str::to_owned)
+    find_namespace(&list.namespaces, name).cloned()
 }
 
 /// The context of this server from an earlier login, with its name.

@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::services::ListNamespaces;
 use orana_api::transfers::{CompareNamespaces, ComparisonState};
+use orana_core::NamespaceId;
 
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
@@ -111,7 +112,7 @@ impl NamespaceCommand {
     }
 }
 
-fn list(client: &OperatorArgs, only: Option<String>) -> Result<(), CommandError> {
+fn list(client: &OperatorArgs, only: Option<NamespaceId>) -> Result<(), CommandError> {
     let mut list = client.send(&ListNamespaces::default())?;
     list.namespaces
         .retain(|one| only.as_ref().is_none_or(|id| one.id == *id));

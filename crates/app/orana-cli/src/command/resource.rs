@@ -37,7 +37,7 @@ fn search(SearchArgs { query, scope }: SearchArgs) -> Result<(), CommandError> {
         q: query,
         namespace: namespace.clone(),
     })?;
-    note_if_empty(found.hits.len(), namespace.as_deref());
+    note_if_empty(found.hits.len(), namespace.as_ref());
     let rows = found.hits.iter().map(|hit| {
         let state = hit.state.map(|state| state.to_string());
         row([

@@ -8,6 +8,7 @@ use orana_api::rollouts::{
     ChangeRollout, DeleteRolloutPolicy, GetRollout, ListRolloutPolicies, ListRollouts, RolloutAction, RolloutPolicy,
     SetRolloutPolicy,
 };
+use orana_core::NamespaceId;
 
 pub(super) use self::progress::{describe_plan, wait};
 use super::config::{ConfigScope, NameArgs};
@@ -199,11 +200,11 @@ impl RolloutCommand {
     }
 }
 
-fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
     let list = client.send(&ListRollouts {
         namespace: namespace.clone(),
     })?;
-    note_if_empty(list.rollouts.len(), namespace.as_deref());
+    note_if_empty(list.rollouts.len(), namespace.as_ref());
     let rows = list.rollouts.iter().map(|rollout| {
         row([
             &rollout.config.namespace,

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use clap::{Args, Subcommand};
 use orana_api::problems::RetireService;
 use orana_api::services::{GetService, ListServices, RemoveService, Service, ServiceState};
-use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl};
+use orana_core::{Category, NamespaceId, ServiceKey, ServiceSelector, ServiceUrl};
 use serde::Serialize;
 
 use self::consumers::ConsumersCommand;
@@ -131,7 +131,7 @@ struct ServerService<'a> {
     #[serde(flatten)]
     counts: ServiceCounts,
     id: &'a str,
-    namespace: &'a str,
+    namespace: &'a NamespaceId,
     /// Such as `DEFAULT_GROUP`. The field `group` is Dubbo's own.
     registry_group: &'a str,
     state: ServiceState,
@@ -211,7 +211,7 @@ impl ListArgs {
     fn list_server(&self) -> Result<(), CommandError> {
         let namespace = self.listing.namespace(None)?;
         let ServiceList { total, services } = self.fetch(namespace.clone())?;
-        note_if_empty(total, namespace.as_deref());
+        note_if_empty(total, namespace.as_ref());
         services.iter().flat_map(service_notes).for_each(print::note);
         if self.listing.output.is_structured() {
             let services: Vec<_> = services.iter().map(ServerService::new).collect();
@@ -267,7 +267,7 @@ impl ListArgs {
     }
 
     /// Reads the requested page, or else all pages.
-    fn fetch(&self, namespace: Option<String>) -> Result<ServiceList<Vec<Service>>, CommandError> {
+    fn fetch(&self, namespace: Option<NamespaceId>) -> Result<ServiceList<Vec<Service>>, CommandError> {
         let query = |page, size| ListServices {
             namespace: namespace.clone(),
             page: Some(page),

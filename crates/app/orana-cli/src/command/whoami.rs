@@ -1,6 +1,7 @@
 //! `orana whoami`.
 
 use orana_api::accounts::{GetSession, Role, RoleBinding, join_bindings};
+use orana_core::NamespaceId;
 use serde::Serialize;
 
 use crate::args::operator_args::OperatorArgs;
@@ -18,7 +19,7 @@ struct Identity {
     bindings: Vec<RoleBinding>,
     server: String,
     context: Option<String>,
-    namespace: String,
+    namespace: NamespaceId,
 }
 
 pub(super) fn whoami(client: OperatorArgs) -> Result<(), CommandError> {

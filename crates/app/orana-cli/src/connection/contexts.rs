@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use orana_core::Secret;
+use orana_core::{NamespaceId, Secret};
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
@@ -30,7 +30,7 @@ pub(crate) struct SavedContext {
     #[serde(skip)]
     pub(crate) name: String,
     /// The ID of the namespace that commands use without `-n`.
-    pub(crate) namespace: Option<String>,
+    pub(crate) namespace: Option<NamespaceId>,
     /// The URL of its HTTP port.
     pub(crate) server: String,
     pub(crate) ca: Option<PathBuf>,

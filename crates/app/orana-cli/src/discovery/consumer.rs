@@ -12,7 +12,7 @@ use orana::consumer::ReferenceBuilder;
 use orana::{Application, Reference, SetupError};
 use orana_api::explain::ExplainCall;
 use orana_core::registry::ServiceSelector;
-use orana_core::{ServiceKey, ServiceUrl, mask_credentials, percent};
+use orana_core::{NamespaceId, ServiceKey, ServiceUrl, mask_credentials, percent};
 use tokio::time::timeout;
 
 use crate::args::provider_tls_args::ProviderTlsArgs;
@@ -86,7 +86,12 @@ impl ConsumerArgs {
 
     /// Asks the server where a call goes in a namespace. Without `--application`, it is a call of `default_application`,
     /// or of any registered consumer if that is empty.
-    pub(crate) fn explain_request(&self, namespace: &str, method: &str, default_application: &str) -> ExplainCall {
+    pub(crate) fn explain_request(
+        &self,
+        namespace: &NamespaceId,
+        method: &str,
+        default_application: &str,
+    ) -> ExplainCall {
         let key = self.service();
         let parts = [Some(key.interface()), key.version(), key.group()];
         let (name, host) = self.caller();

@@ -11,7 +11,7 @@ use orana_api::configs::{GetConfig, ListConfigs, ListRules};
 use orana_api::explain::GetServiceUrls;
 use orana_api::services::{DEFAULT_GROUP, ServiceKind};
 use orana_api::{MASK, MAX_PAGE_SIZE};
-use orana_core::{ServiceKey, ServiceUrl};
+use orana_core::{NamespaceId, ServiceKey, ServiceUrl};
 use orana_discovery::backend::{MemoryBackend, MemoryRegistry, RegistryBackend};
 use orana_discovery::config_center::MemoryConfigCenter;
 
@@ -145,7 +145,7 @@ fn is_token_masked(url: &str) -> bool {
     ServiceUrl::parse(url).is_ok_and(|url| url.parameter("token") == Some(MASK))
 }
 
-fn copy_urls(namespace: &str, urls: &[String]) -> Result<MemoryBackend, CommandError> {
+fn copy_urls(namespace: &NamespaceId, urls: &[String]) -> Result<MemoryBackend, CommandError> {
     let registry = MemoryRegistry::named(&snapshot_name(namespace)).connect();
     block_on(async {
         for url in urls {
@@ -161,7 +161,7 @@ fn copy_urls(namespace: &str, urls: &[String]) -> Result<MemoryBackend, CommandE
 /// and applications.
 fn copy_configs(
     server: &ServerArgs,
-    namespace: &str,
+    namespace: &NamespaceId,
     application: &str,
     subjects: &BTreeSet<&str>,
 ) -> Result<MemoryConfigCenter, CommandError> {
@@ -198,7 +198,7 @@ fn copy_configs(
 }
 
 /// The host in the snapshot's `memory://` URL. The SDK shows it in explanations and errors.
-fn snapshot_name(namespace: &str) -> String {
+fn snapshot_name(namespace: &NamespaceId) -> String {
     let id = namespace.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
     format!("namespace-{id}")
 }

@@ -8,7 +8,7 @@ use clap::Args;
 use futures_util::future::LocalBoxFuture;
 use orana::ErrorCode;
 use orana_core::registry::empty_parameter_note;
-use orana_core::{Category, ServiceKey, ServiceSelector, ServiceUrl, UrlError, mask_credentials};
+use orana_core::{Category, NamespaceId, ServiceKey, ServiceSelector, ServiceUrl, UrlError, mask_credentials};
 use orana_discovery::{Registry, RegistryError, RegistryErrorKind, ServiceQuery, multiple};
 use serde::Serialize;
 use tokio::time::timeout;
@@ -44,7 +44,7 @@ pub(crate) struct ListingArgs {
 
 impl ListingArgs {
     /// The namespace filter for a request about `service`, or about all services.
-    pub(crate) fn namespace(&self, service: Option<&ServiceName>) -> Result<Option<String>, CommandError> {
+    pub(crate) fn namespace(&self, service: Option<&ServiceName>) -> Result<Option<NamespaceId>, CommandError> {
         self.all.or(|| match service {
             Some(service) => self.source.namespace_of(service),
             None => self.source.namespace.or_default(&self.source.server),

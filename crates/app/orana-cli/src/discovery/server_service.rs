@@ -4,6 +4,7 @@
 use orana_api::processes::{Consumer, Process, ServiceInstance};
 use orana_api::services::{ListConsumers, ListInstances, ListServices, Service, ServiceList, ServiceState};
 use orana_api::{Endpoint, MAX_PAGE_SIZE, Page};
+use orana_core::NamespaceId;
 use serde::Serialize;
 
 use crate::args::namespace_args::describe_namespaces;
@@ -22,7 +23,7 @@ pub(crate) struct ServerServices<'a> {
     server: &'a ServerArgs,
     name: &'a ServiceName,
     /// `None` for all namespaces.
-    pub(crate) namespace: Option<String>,
+    pub(crate) namespace: Option<NamespaceId>,
     pub(crate) services: Vec<Service>,
     /// A similar name, if there is no service.
     nearest: Option<String>,
@@ -75,7 +76,7 @@ impl<'a> ServerServices<'a> {
     pub(crate) fn find(
         server: &'a ServerArgs,
         name: &'a ServiceName,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
     ) -> Result<ServerServices<'a>, CommandError> {
         let query = |page| ListServices {
             q: (!name.is_any()).then(|| name.key.interface().to_owned()),
@@ -104,7 +105,7 @@ impl<'a> ServerServices<'a> {
     pub(crate) fn instances(&self, service: &Service) -> Result<Vec<ServiceInstance>, CommandError> {
         let query = |page| ListInstances {
             id: service.id.clone(),
-            namespace: Some(service.namespace.to_string()),
+            namespace: Some(service.namespace.clone()),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListInstances::default()
@@ -116,7 +117,7 @@ impl<'a> ServerServices<'a> {
     pub(crate) fn consumers(&self, service: &Service) -> Result<Vec<Consumer>, CommandError> {
         let query = |page| ListConsumers {
             id: service.id.clone(),
-            namespace: Some(service.namespace.to_string()),
+            namespace: Some(service.namespace.clone()),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListConsumers::default()

@@ -1,5 +1,7 @@
 //! Shows the values of the API in the cells of tables. A missing or empty value is `-`.
 
+use std::borrow::Borrow;
+
 use chrono::DateTime;
 use orana_core::{NamespaceId, Timestamp};
 
@@ -41,7 +43,7 @@ impl<T: TableCell> TableCell for Option<T> {
     }
 }
 
-impl TableCell for Vec<String> {
+impl<T: Borrow<str>> TableCell for Vec<T> {
     fn text(&self) -> String {
         self.join(",")
     }
@@ -68,7 +70,7 @@ mod tests {
         let cells = row([
             &None::<u64>,
             &String::new(),
-            &Vec::new(),
+            &Vec::<String>::new(),
             &names,
             &2.5,
             &Some(Timestamp::from_millis(1_000)),

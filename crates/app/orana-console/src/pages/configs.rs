@@ -26,6 +26,7 @@ use std::borrow::Cow;
 use axum::http::StatusCode;
 use orana_api::configs::{Config, ConfigName, GetConfig, ListListeners};
 use orana_api::rollouts::RolloutState;
+use orana_core::NamespaceId;
 
 use crate::link::Link;
 use crate::page::{PageResponse, PageResult};
@@ -72,7 +73,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["delete"] => return deletion::review_several(request).await,
         [namespace, group, data_id, rest @ ..] => {
             let name = ConfigName {
-                namespace: (*namespace).to_owned(),
+                namespace: NamespaceId::from_stored(namespace),
                 group: (*group).to_owned(),
                 data_id: (*data_id).to_owned(),
             };

@@ -24,7 +24,7 @@ fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
         ["addresses", address] => NamespacePart::Address(address.to_owned()),
         ["configs", namespace, group, data_id, ..] => {
             return ChangeSubject::Config(ConfigName {
-                namespace: namespace.to_owned(),
+                namespace: NamespaceId::from_stored(namespace),
                 group: group.to_owned(),
                 data_id: data_id.to_owned(),
             });

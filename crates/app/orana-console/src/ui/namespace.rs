@@ -3,7 +3,8 @@
 use std::fmt::Display;
 
 use askama::Template;
-use orana_api::services::{DEFAULT_NAMESPACE, Namespace};
+use orana_api::services::Namespace;
+use orana_core::PUBLIC_NAMESPACE;
 
 use crate::html::Html;
 use crate::request::PageRequest;
@@ -24,7 +25,7 @@ struct BadgeTemplate {
 /// Nacos' API accepts a name that is the id or the name of another namespace. The id then tells them apart.
 fn distinct_name(Namespace { id, name, .. }: &Namespace, all: &[Namespace]) -> String {
     let clashes = |other: &Namespace| other.id != *id && other.is_called(name);
-    if name != id && all.iter().any(clashes) {
+    if id != name && all.iter().any(clashes) {
         format!("{name} ({id})")
     } else {
         name.clone()
@@ -56,7 +57,7 @@ impl PageRequest {
 
     /// Keeps the namespace in a form with the method GET.
     pub(crate) fn namespace_field(&self) -> Html {
-        if self.namespace == DEFAULT_NAMESPACE {
+        if self.namespace == PUBLIC_NAMESPACE {
             return Html::default();
         }
         self.hidden_field("namespace", &self.namespace)
@@ -65,6 +66,8 @@ impl PageRequest {
 
 #[cfg(test)]
 mod tests {
+    use orana_core::NamespaceId;
+
     use super::*;
 
     #[test]
@@ -78,7 +81,7 @@ mod tests {
             ("d", "tries", "tries"),
         ];
         let all = rows.map(|(id, name, _)| Namespace {
-            id: id.to_owned(),
+            id: NamespaceId::from_stored(id),
             name: name.to_owned(),
             ..Namespace::default()
         });

@@ -4,7 +4,7 @@ use axum::response::Response;
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
-use orana_core::{BoxFuture, Revision};
+use orana_core::{BoxFuture, NamespaceId, Revision};
 use orana_protocol_http::OperatorTopics;
 use orana_protocol_nacos::NacosFeatures;
 use orana_transport::ApiError;
@@ -12,7 +12,11 @@ use orana_transport::ApiError;
 use super::features::RunningFeatures;
 
 impl NacosFeatures for RunningFeatures {
-    fn check_namespace<'a>(&'a self, caller: &'a Caller, namespace: &'a str) -> BoxFuture<'a, Result<(), ApiError>> {
+    fn check_namespace<'a>(
+        &'a self,
+        caller: &'a Caller,
+        namespace: &'a NamespaceId,
+    ) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
             self.kernel.prepare_request(true).await?;
             self.kernel.check_namespaces(caller, &[namespace.to_owned()], &[]).await
@@ -38,7 +42,7 @@ impl NacosFeatures for RunningFeatures {
     fn prometheus_targets<'a>(
         &'a self,
         caller: &'a Caller,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
         service: Option<String>,
     ) -> BoxFuture<'a, Result<PrometheusTargetList, ApiError>> {
         Box::pin(async move { self.traffic.nacos_prometheus_targets(caller, namespace, service).await })

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_api::ProblemCode;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::DEFAULT_GROUP;
 use orana_configs::{
     ConfigPreload, Configs, list_entries, read_flat_directory, read_import_file, read_namespace_directory,
 };
+use orana_core::NamespaceId;
 use orana_kernel::SystemCaller;
 use orana_transport::ApiResult;
 
@@ -40,7 +40,10 @@ fn read_source(source: &Path) -> io::Result<Vec<ConfigPreload>> {
     for entry in entries {
         if entry.path.is_dir() {
             let files = read_namespace_directory(&entry.path, source)?;
-            preloads.push(report(&entry.path, ConfigPreload::from_directory(&entry.name, files))?);
+            preloads.push(report(
+                &entry.path,
+                ConfigPreload::from_directory(&NamespaceId::from_stored(&entry.name), files),
+            )?);
         } else {
             tracing::warn!(
                 file = entry.name,
@@ -66,7 +69,7 @@ fn read_flat(directory: &Path) -> io::Result<Option<ConfigPreload>> {
             directory.display()
         )));
     }
-    report(directory, ConfigPreload::from_directory(DEFAULT_NAMESPACE, files)).map(Some)
+    report(directory, ConfigPreload::from_directory(&NamespaceId::public(), files)).map(Some)
 }
 
 /// Adds the path to an error, or logs what is left out.

@@ -39,7 +39,7 @@ impl FeatureRecord for PolicyRecord {
     }
 }
 
-pub(super) fn namespace_policy(records: &Records, namespace: &str) -> ApiResult<Option<RolloutPolicy>> {
+pub(super) fn namespace_policy(records: &Records, namespace: &NamespaceId) -> ApiResult<Option<RolloutPolicy>> {
     Ok(records.get::<PolicyRecord>(&[namespace])?.map(|stored| stored.value.0))
 }
 
@@ -81,12 +81,10 @@ impl Configs {
     ) -> ApiResult<RolloutPolicyList> {
         let records = self.kernel.records(caller);
         let mut policies = Vec::new();
-        for namespace in records.entries::<PolicyRecord>().map(|record| record.name) {
+        for record in records.entries::<PolicyRecord>() {
+            let namespace = NamespaceId::from_stored(record.name);
             policies.extend(
-                namespace_policy(&records, namespace)?.map(|policy| NamespaceRolloutPolicy {
-                    namespace: NamespaceId::from_stored(namespace),
-                    policy,
-                }),
+                namespace_policy(&records, &namespace)?.map(|policy| NamespaceRolloutPolicy { namespace, policy }),
             );
         }
         policies.sort_by(|one, other| one.namespace.cmp(&other.namespace));
@@ -106,7 +104,7 @@ impl Configs {
         caller.check_path(&namespace, "/")?;
         self.check_policy(caller, &request.policy)?;
         let event = AuditEvent::RolloutPolicyChanged {
-            namespace: namespace.to_string(),
+            namespace: namespace.clone(),
             deleted: false,
         };
         let write = PolicyRecord(request.policy).put(&[&namespace]);
@@ -136,7 +134,7 @@ impl Configs {
             )));
         }
         let event = AuditEvent::RolloutPolicyChanged {
-            namespace: namespace.to_string(),
+            namespace: namespace.clone(),
             deleted: true,
         };
         let write = PolicyRecord::delete(&[&namespace]);

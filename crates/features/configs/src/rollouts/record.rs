@@ -69,9 +69,12 @@ fn config_of(namespace: &str, name: &str) -> Option<ConfigId> {
 }
 
 /// The configs that have a rollout record, in one namespace or in all.
-pub(super) fn stored_rollouts<'r>(records: &'r Records, namespace: Option<&str>) -> Vec<(ConfigId, RecordRef<'r>)> {
+pub(super) fn stored_rollouts<'r>(
+    records: &'r Records,
+    namespace: Option<&NamespaceId>,
+) -> Vec<(ConfigId, RecordRef<'r>)> {
     let stored = records.entries_by_namespace::<RolloutRecord>();
-    let wanted = stored.filter(|(name, _)| namespace.is_none_or(|wanted| wanted == *name));
+    let wanted = stored.filter(|(name, _)| namespace.is_none_or(|wanted| wanted == name));
     wanted
         .filter_map(|(name, record)| Some((config_of(name, record.name)?, record)))
         .collect()
@@ -83,8 +86,8 @@ pub(crate) fn rollout_state(view: &View, id: &ConfigId) -> Result<Option<Rollout
 }
 
 /// The rollouts in the view that need an operator: those that are paused or were just rolled back.
-pub fn stopped_rollouts(view: &View, namespace: Option<&str>, now: Timestamp) -> Vec<Rollout> {
-    let with_release = view.configs_with_canary_release(namespace);
+pub fn stopped_rollouts(view: &View, namespace: Option<&NamespaceId>, now: Timestamp) -> Vec<Rollout> {
+    let with_release = view.configs_with_canary_release(namespace.map(NamespaceId::as_str));
     let mut stopped = Vec::new();
     for (id, record) in stored_rollouts(view.records(), namespace) {
         let is_recent = now - record.changed_at < ROLLBACK_NOTICE;

@@ -75,11 +75,11 @@ fn concerned_services<'s>(
 pub fn find_rules(
     book: &RuleIndex,
     view: &View,
-    namespace: Option<&str>,
+    namespace: Option<&NamespaceId>,
     is_wanted: impl Fn(&ConfigId) -> bool,
 ) -> Vec<FoundRule> {
     let is_found =
-        |id: &ConfigId| namespace.is_none_or(|name| *id.namespace == *name) && is_wanted(id) && view.shows_config(id);
+        |id: &ConfigId| namespace.is_none_or(|name| id.namespace == *name) && is_wanted(id) && view.shows_config(id);
     let mut found = Vec::new();
     for rule in book.all().filter(|rule| is_found(&rule.id)) {
         let key = rule.id.dubbo_key();
@@ -171,7 +171,7 @@ impl Configs {
                 let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
                 words.occur_in(&id.display_data_id()) && scope.as_ref().is_none_or(governs_any)
             };
-            let rules = find_rules(&book, &view, request.namespace.as_deref(), is_wanted);
+            let rules = find_rules(&book, &view, request.namespace.as_ref(), is_wanted);
             let pages = this.kernel.pages(&request);
             let mut selected = pages.describing(&rules, |rule| rule.summarize(&view))?;
             for rule in &mut selected.rows {

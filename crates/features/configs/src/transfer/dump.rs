@@ -14,11 +14,10 @@ mod update;
 
 use std::collections::BTreeSet;
 
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{MAX_IMPORT_FILE_BYTES, SkipReason, SkippedFile};
 use orana_api::{ProblemCode, message};
 use orana_catalog::{AttributePatch, ConfigId, MAX_CONFIG_BYTES};
-use orana_core::NamespaceId;
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 use orana_kernel::namespaces::check_label;
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::archive::{ArchivedConfig, ArchivedDataKey, MAX_CONFIGS};
@@ -193,7 +192,7 @@ fn remove_superseded(tables: &mut NacosTables) -> Vec<SkippedFile> {
     let mut differing = Vec::new();
     for old_key in old_keys {
         let new_key = RowKey {
-            tenant: DEFAULT_NAMESPACE.to_owned(),
+            tenant: PUBLIC_NAMESPACE.to_owned(),
             ..old_key.clone()
         };
         if let (Some(old), Some(new)) = (tables.configs.get(&old_key), tables.configs.get(&new_key)) {

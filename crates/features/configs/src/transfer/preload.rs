@@ -1,8 +1,8 @@
 //! Creates configs and namespaces from files when the server starts.
 
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::SkippedFile;
 use orana_catalog::{Author, ConfigPlan, NamespaceLabel, View};
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_kernel::SystemCaller;
 use orana_state::audit::AuditNote;
@@ -24,11 +24,11 @@ impl ConfigPreload {
     ///
     /// # Errors
     /// If the namespace ID or the metadata is invalid, or there are no configs or too many.
-    pub fn from_directory(namespace: &str, files: Vec<ArchiveFile>) -> ApiResult<ConfigPreload> {
+    pub fn from_directory(namespace: &NamespaceId, files: Vec<ArchiveFile>) -> ApiResult<ConfigPreload> {
         let id = parse_namespace("namespace", namespace)?;
         let mut input = to_input(&id, files)?;
         let label = NamespaceLabel {
-            name: namespace.to_owned(),
+            name: namespace.to_string(),
             description: String::new(),
         };
         input.namespaces.insert(id, label);
@@ -87,10 +87,10 @@ impl Configs {
         let namespace = input
             .configs
             .first()
-            .map_or(DEFAULT_NAMESPACE, |config| &*config.id.namespace);
-        let is_one_namespace = input.configs.iter().all(|config| *config.id.namespace == *namespace);
+            .map_or(NamespaceId::public(), |config| config.id.namespace.clone());
+        let is_one_namespace = input.configs.iter().all(|config| config.id.namespace == namespace);
         let event = AuditEvent::ConfigsImported {
-            namespace: is_one_namespace.then(|| namespace.to_owned()),
+            namespace: is_one_namespace.then_some(namespace),
         };
         system.member().catch_up().await?;
         let plan = plan_preload(&*system.view().await?, event.clone(), input)?;

@@ -40,7 +40,7 @@ pub(super) fn skipped(id: &ConfigId, reason: SkipReason) -> SkippedFile {
 }
 
 /// The configurations of a namespace or of one of its groups.
-pub(super) fn visible_ids(view: &View, namespace: &str, group: Option<&str>) -> Vec<ConfigId> {
+pub(super) fn visible_ids(view: &View, namespace: &NamespaceId, group: Option<&str>) -> Vec<ConfigId> {
     let mut ids = view.config_ids(namespace);
     ids.retain(|id| group.is_none_or(|group| *id.group == *group));
     ids

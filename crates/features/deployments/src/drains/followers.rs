@@ -29,7 +29,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Describes the parts of a drain that the caller may see, which never include the address.
 fn describe_open_drain(drain: &DrainRecord, caller: &Caller) -> OpenDrain {
     let describe = |directory: &ServiceDirectory| DrainedDirectory {
-        namespace: directory.namespace.to_string(),
+        namespace: directory.namespace.clone(),
         path: directory.path.to_string(),
     };
     let directories = if drain.is_whole_site() {

@@ -59,7 +59,7 @@ impl Deployments {
     async fn recent_removals(&self, target: &DrainTarget) -> Vec<StoredEvent<String>> {
         let query = EventQuery {
             subjects: Vec::from_iter((!target.is_whole_site()).then(|| target.address.to_string())),
-            namespace: target.namespace.as_deref().map(str::to_owned),
+            namespace: target.namespace.clone(),
             events: REMOVALS.to_vec(),
             from: Some(wall_time() - LOOKBACK),
             limit: MAX_REMOVALS,

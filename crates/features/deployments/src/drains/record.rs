@@ -227,12 +227,12 @@ impl DrainRecord {
     }
 
     /// A drain in advance, and that of the whole site, concern every namespace in which they hold.
-    pub(crate) fn concerns(&self, namespace: Option<&str>) -> bool {
+    pub(crate) fn concerns(&self, namespace: Option<&NamespaceId>) -> bool {
         if namespace.is_some_and(|name| !self.holds_in(name)) {
             return false;
         }
         let is_open_ended = self.directories.is_empty() || self.is_whole_site();
-        is_open_ended || namespace.is_none_or(|name| self.namespaces().contains(name))
+        is_open_ended || namespace.is_none_or(|name| self.namespaces().contains(name.as_str()))
     }
 
     fn namespaces(&self) -> BTreeSet<&str> {
@@ -245,11 +245,11 @@ impl DrainRecord {
     pub(crate) fn describe(&self) -> Drain {
         Drain {
             id: self.id(),
-            namespace: self.namespace.as_deref().map(str::to_owned),
+            namespace: self.namespace.clone(),
             address: self.address.clone(),
             whole_site: self.whole_site.clone(),
             remote_site: self.remote_site.clone(),
-            namespaces: self.namespaces().into_iter().map(str::to_owned).collect(),
+            namespaces: self.namespaces().into_iter().map(NamespaceId::from_stored).collect(),
             revision: self.revision,
             at: self.at,
             until: self.until,
@@ -262,14 +262,14 @@ impl DrainRecord {
 }
 
 /// The drains that a caller may see in one namespace or in all, and the records of drains that cannot be read.
-pub fn visible_drains(records: &Records, namespace: Option<&str>) -> (Vec<Drain>, Vec<CorruptRecord>) {
+pub fn visible_drains(records: &Records, namespace: Option<&NamespaceId>) -> (Vec<Drain>, Vec<CorruptRecord>) {
     let StoredDrains { drains, corrupt } = DrainRecord::all(records);
     let wanted = drains.iter().filter(|drain| drain.concerns(namespace));
     (wanted.map(DrainRecord::describe).collect(), corrupt)
 }
 
 /// The number of drains that are limited to one namespace.
-pub fn count_drains_in(records: &Records, namespace: &str) -> usize {
+pub fn count_drains_in(records: &Records, namespace: &NamespaceId) -> usize {
     let names = records
         .entries::<DrainRecord>()
         .map(|record| DrainName::parse(record.name));

@@ -191,11 +191,11 @@ impl DrainTarget {
     }
 
     /// The other namespaces in which the address is serving. Sorted.
-    pub(super) fn serves_elsewhere(&self, view: &View) -> Vec<String> {
+    pub(super) fn serves_elsewhere(&self, view: &View) -> Vec<NamespaceId> {
         let mut namespaces = Vec::new();
         for (service, instance) in view.instances_at(&self.address) {
             if !self.includes(service) && instance.is_serving() {
-                namespaces.push(service.id.namespace.to_string());
+                namespaces.push(service.id.namespace.clone());
             }
         }
         namespaces.sort_unstable();

@@ -58,7 +58,7 @@ impl Deployments {
             let is_wanted = request
                 .namespace
                 .as_ref()
-                .is_none_or(|wanted| *wanted == *service.id.namespace);
+                .is_none_or(|wanted| *wanted == service.id.namespace);
             is_wanted && !instance.is_remote() && may_read_details(service, caller)
         });
         let not_serving = found.iter().filter(|(_, instance)| !instance.is_serving());

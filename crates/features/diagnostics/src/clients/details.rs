@@ -9,6 +9,7 @@ use orana_api::clients::{ClientDetails, ClientUse, GetClient, ProcessConnection,
 use orana_api::message;
 use orana_catalog::DEFAULT_GROUP;
 use orana_configs::describe_change_row;
+use orana_core::NamespaceId;
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::search_words::SearchWords;
@@ -32,7 +33,7 @@ pub(crate) struct FoundProcess {
     /// The ID of its first connection.
     pub(crate) id: String,
     pub(crate) name: String,
-    pub(crate) namespace: Option<String>,
+    pub(crate) namespace: Option<NamespaceId>,
 }
 
 /// Dubbo listens to many rules that nobody has written, so they come after what exists and what is probably a mistake.
@@ -70,7 +71,12 @@ impl ClientSurvey {
 
     /// The processes with these words in their name or addresses, or in a name for which they get nothing. A name that
     /// resolves has its own page, which lists its clients.
-    pub(crate) fn search(&self, words: &SearchWords, namespace: Option<&str>, limit: usize) -> Vec<FoundProcess> {
+    pub(crate) fn search(
+        &self,
+        words: &SearchWords,
+        namespace: Option<&NamespaceId>,
+        limit: usize,
+    ) -> Vec<FoundProcess> {
         let found = self.processes.iter().enumerate().filter_map(|(position, process)| {
             let name = process.name();
             let mut unanswered = self.requests[position].unanswered.iter();
@@ -80,7 +86,7 @@ impl ClientSurvey {
                     .connections(position)
                     .any(|client| words.occur_in(client.peer_host()));
             let mut namespaces = is_found.then(|| self.namespaces(position))?;
-            namespaces.retain(|one| namespace.is_none_or(|name| name == *one));
+            namespaces.retain(|one| namespace.is_none_or(|name| name == one));
             if namespaces.is_empty() {
                 return None;
             }
@@ -90,7 +96,7 @@ impl ClientSurvey {
             Some(FoundProcess {
                 id: self.connections(position).next()?.id(),
                 name,
-                namespace: shown.map(str::to_owned),
+                namespace: shown.map(NamespaceId::from_stored),
             })
         });
         found.take(limit).collect()

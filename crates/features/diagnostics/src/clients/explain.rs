@@ -207,7 +207,7 @@ impl Diagnostics {
     }
 
     async fn judge_name(self: &Arc<Self>, caller: &Caller, view: &View, asked: AskedName) -> ApiResult<Verdict> {
-        let namespace = Some(asked.namespace.to_string());
+        let namespace = Some(asked.namespace.clone());
         let mut services = ServiceRef::new(&asked.name, &namespace, &asked.group).find_all(view);
         services.retain(|service| service.provider_count() > 0 && may_read_details(service, caller));
         if !services.is_empty() {

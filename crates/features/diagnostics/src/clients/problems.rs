@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orana_api::clients::ClientUse;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 
 use super::near_match::RequestedName;
 use super::survey::{ClientSurvey, STALE_AFTER};
@@ -45,7 +45,7 @@ impl ClientSurvey {
                 .filter_map(|one| self.processes[*one].application.clone());
             Some(OpenProblem {
                 at: Some(*self.departures.get(name)?),
-                namespaces: vec![id.namespace.to_string()],
+                namespaces: vec![id.namespace.clone()],
                 count: Some(processes.len()),
                 called_by: BTreeSet::from_iter(applications).into_iter().collect(),
                 ..OpenProblem::new(OpenProblemKind::NoProvider, &id.to_string())
@@ -92,7 +92,7 @@ impl ClientSurvey {
                 namespace = mistake.meant.name.namespace();
             }
             let problem = OpenProblem {
-                namespaces: vec![namespace.to_owned()],
+                namespaces: vec![NamespaceId::from_stored(namespace)],
                 application: self.processes[mistake.process].application.clone(),
                 near_match: Some(mistake.meant.describe(&mistake.requested)),
                 at: processes.iter().filter_map(|process| self.started_at(*process)).min(),
@@ -118,7 +118,7 @@ impl ClientSurvey {
                 let service = row.service.as_ref().unwrap_or(&row.name);
                 let (_, processes) = groups.entry((service, &process.application)).or_insert_with(|| {
                     let problem = OpenProblem {
-                        namespaces: vec![row.namespace.to_string()],
+                        namespaces: vec![row.namespace.clone()],
                         application: process.application.clone(),
                         near_match: row.near_match.clone(),
                         at: row.since,
@@ -140,7 +140,7 @@ impl ClientSurvey {
             for row in self.stale_uses(position, now) {
                 let (_, processes) = groups.entry((subject, &row.namespace)).or_insert_with(|| {
                     let problem = OpenProblem {
-                        namespaces: vec![row.namespace.to_string()],
+                        namespaces: vec![row.namespace.clone()],
                         application: process.application.clone(),
                         reason: Some(row.name.clone()),
                         ..OpenProblem::new(OpenProblemKind::StaleClient, subject)
@@ -172,7 +172,7 @@ impl ClientSurvey {
         let describe = |((namespace, address, _), hosts): ((&str, String, _), BTreeMap<&str, usize>)| {
             let named = Vec::from_iter(hosts.keys().copied().take(MAX_NAMED_CLIENTS));
             let problem = OpenProblem {
-                namespaces: vec![namespace.to_owned()],
+                namespaces: vec![NamespaceId::from_stored(namespace)],
                 count: Some(hosts.len()),
                 reason: Some(named.join(", ")),
                 ..OpenProblem::new(OpenProblemKind::AddressConflict, &address)

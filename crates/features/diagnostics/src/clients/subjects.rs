@@ -11,7 +11,6 @@ use orana_catalog::{ConfigId, ListProgress, Records, Service, ServiceId, Subscri
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId, Revision, ServiceKey, percent};
 use orana_kernel::masking::sees_config_secrets;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{LeaseId, ServiceDirectory, is_registration_node, path};
 
 use super::clusters::ServingClusters;
@@ -77,7 +76,7 @@ pub(super) struct SubjectResolver<'s> {
     clusters: RefCell<BTreeMap<ServiceId, ServingClusters>>,
 }
 
-pub(super) fn plain_use(kind: UseKind, namespace: &str, name: String) -> ClientUse {
+pub(super) fn plain_use(kind: UseKind, namespace: &NamespaceId, name: String) -> ClientUse {
     ClientUse {
         kind,
         namespace: NamespaceId::from_stored(namespace),
@@ -115,7 +114,7 @@ pub(super) fn owned_nodes(records: &Records, lease: LeaseId, caller: &Caller) ->
             since: Some(node.stat().ctime),
             ..plain_use(
                 UseKind::Owns,
-                PUBLIC_NAMESPACE,
+                &NamespaceId::public(),
                 permissions::shown_path(state, &owned, caller)?,
             )
         })
@@ -173,7 +172,7 @@ impl<'s> SubjectResolver<'s> {
             SubscriptionTarget::Config(id) => Vec::from_iter(self.config(id)),
             SubscriptionTarget::AllApplications if !self.caller.reads_everywhere() => Vec::new(),
             SubscriptionTarget::AllApplications => {
-                let row = plain_use(UseKind::SubscribesToAll, PUBLIC_NAMESPACE, String::new());
+                let row = plain_use(UseKind::SubscribesToAll, &NamespaceId::public(), String::new());
                 vec![ResolvedSubject::new(row, ListProgress::Through(Revision::ZERO))]
             }
             SubscriptionTarget::Node(path) => {
@@ -288,7 +287,7 @@ impl<'s> SubjectResolver<'s> {
                     .node(path)
                     .is_none()
                     .then_some(UseState::Missing),
-                ..plain_use(UseKind::Watches, PUBLIC_NAMESPACE, shown)
+                ..plain_use(UseKind::Watches, &NamespaceId::public(), shown)
             };
             ResolvedSubject::new(row, ListProgress::Through(Revision::ZERO))
         }))

@@ -16,11 +16,10 @@ use orana_catalog::{
     ClientLabel, ClientReport, DeliveryReceipt, Instance, ListProgress, MemberClients, Registration, Service,
     ServiceId, View, describe_protocol_kind,
 };
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_kernel::lookup::may_read_details;
 use orana_kernel::masking::mask_reason;
 use orana_kernel::search_words::SearchWords;
-use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::{AccountId, Address, ClientProtocol, LeaseId};
 use orana_traffic::is_monitor_interface;
 
@@ -221,14 +220,14 @@ impl ClientTable {
 
     /// The clients that use something in a namespace; all for `None`. A connection that uses nothing goes with the
     /// other clients of its host, or else with `public`.
-    pub(super) fn in_namespace(&self, namespace: Option<&str>) -> Vec<&KnownClient> {
+    pub(super) fn in_namespace(&self, namespace: Option<&NamespaceId>) -> Vec<&KnownClient> {
         let Some(namespace) = namespace else {
             return self.clients.iter().collect();
         };
-        let uses_namespace = |client: &KnownClient| client.rows().any(|(_, used)| used == namespace);
+        let uses_namespace = |client: &KnownClient| client.rows().any(|(_, used)| *namespace == used);
         let mut found = Vec::new();
         for of_host in self.clients.chunk_by(|one, other| one.key.host == other.key.host) {
-            let is_unused = namespace == PUBLIC_NAMESPACE && of_host.iter().all(KnownClient::is_idle);
+            let is_unused = namespace.is_public() && of_host.iter().all(KnownClient::is_idle);
             let has_idle_ones = is_unused || of_host.iter().any(uses_namespace);
             let belongs = |client: &&KnownClient| uses_namespace(client) || (has_idle_ones && client.is_idle());
             found.extend(of_host.iter().filter(belongs));
@@ -506,10 +505,10 @@ impl KnownClient {
     }
 
     /// With the counts of one namespace, or of all.
-    pub(crate) fn describe(&self, namespace: Option<&str>) -> Client {
+    pub(crate) fn describe(&self, namespace: Option<&NamespaceId>) -> Client {
         let count = |kinds: &[UseKind]| {
             let rows = self.rows().filter(|(kind, _)| kinds.contains(kind));
-            rows.filter(|(_, used)| namespace.is_none_or(|namespace| *used == namespace))
+            rows.filter(|(_, used)| namespace.is_none_or(|namespace| namespace == used))
                 .count()
         };
         let namespaces: BTreeSet<&str> = self.namespaces().collect();
@@ -524,7 +523,7 @@ impl KnownClient {
             member: self.member.clone(),
             since: self.since,
             lease: self.lease.map(|lease| lease.to_string()),
-            namespaces: namespaces.into_iter().map(str::to_owned).collect(),
+            namespaces: namespaces.into_iter().map(NamespaceId::from_stored).collect(),
             registrations: count(&[UseKind::Registers]),
             subscriptions: count(&[UseKind::Subscribes, UseKind::SubscribesToAll]),
             configs: count(&[UseKind::Listens]),
@@ -537,9 +536,9 @@ impl KnownClient {
     }
 
     /// The number of its subscriptions that lack the latest change, in one namespace or in all.
-    pub(super) fn behind(&self, namespace: Option<&str>) -> usize {
+    pub(super) fn behind(&self, namespace: Option<&NamespaceId>) -> usize {
         let behind = self.subscriptions.iter().filter(|subscription| subscription.is_behind);
-        let is_counted = |one: &&ClientSubscription| namespace.is_none_or(|name| one.subject.row.namespace == name);
+        let is_counted = |one: &&ClientSubscription| namespace.is_none_or(|name| one.subject.row.namespace == *name);
         behind.filter(is_counted).count()
     }
 

@@ -169,9 +169,9 @@ impl TrackedChange {
         let (namespace, path, service_id) = match &self.subject {
             ChangedSubject::Service(id) => {
                 let ServiceDirectory { namespace, path } = id.directory();
-                (namespace.to_string(), path.to_string(), Some(id.to_string()))
+                (namespace.clone(), path.to_string(), Some(id.to_string()))
             }
-            ChangedSubject::Config(id) => (id.namespace.to_string(), id.path(), None),
+            ChangedSubject::Config(id) => (id.namespace.clone(), id.path(), None),
         };
         (delivery.notified + delivery.missed > 0).then_some(DeliveryRecord {
             revision: self.revision,

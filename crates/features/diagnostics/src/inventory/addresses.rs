@@ -18,7 +18,7 @@ impl Diagnostics {
         let address = parse_address("host", &request.host)?;
         let view = self.kernel.view(caller).await?;
         let words = SearchWords::new(request.q.as_deref());
-        let mut services = services_in(&view, request.namespace.as_deref());
+        let mut services = services_in(&view, request.namespace.as_ref());
         services.retain(|service| {
             registrations_at(service, &address).next().is_some()
                 && may_read_details(service, caller)
@@ -30,7 +30,7 @@ impl Diagnostics {
         let drains = self
             .features
             .deployments
-            .drains_at(caller, &view, &address, request.namespace.as_deref())
+            .drains_at(caller, &view, &address, request.namespace.as_ref())
             .await?;
 
         let mut found = Vec::new();

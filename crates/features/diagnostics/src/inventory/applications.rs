@@ -28,7 +28,7 @@ use crate::Diagnostics;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ApplicationKey<'s> {
     pub(super) name: &'s str,
-    pub(super) namespace: &'s str,
+    pub(super) namespace: &'s NamespaceId,
 }
 
 /// What the services say about an application.
@@ -193,7 +193,7 @@ impl Diagnostics {
         caller: &Caller,
         request: ListApplications,
     ) -> ApiResult<ApplicationList> {
-        let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_deref());
+        let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_ref());
         let rates = CallRates::read(&self.features.traffic, GroupBy::Application).await;
         self.blocking(move |this| {
             let words = SearchWords::new(request.q.as_deref());
@@ -229,7 +229,7 @@ impl Diagnostics {
         request: GetApplication,
     ) -> ApiResult<ApplicationDetails> {
         let standings = self
-            .standings_of_application(caller, &request.name, request.namespace.as_deref())
+            .standings_of_application(caller, &request.name, request.namespace.as_ref())
             .await?;
         let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
         let caller = caller.clone();
@@ -260,7 +260,7 @@ impl Diagnostics {
                 .describing(&processes, |(namespace, side, instance)| {
                     let mut of_namespace = standings
                         .iter()
-                        .filter(|service_health| *service_health.service.id.namespace == **namespace);
+                        .filter(|service_health| service_health.service.id.namespace == **namespace);
                     let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
                     ApplicationInstance {
                         process: describe_process(instance, *side, rule, now),
@@ -275,10 +275,11 @@ impl Diagnostics {
                     .map(|service_health| service_health.service.id.to_string())
                     .collect()
             };
+            let namespaces = BTreeSet::from_iter(services.map(|service| service.id.namespace.clone()));
             Ok(ApplicationDetails {
                 page: selected.page,
                 name: name.to_owned(),
-                namespaces: texts(services.map(|service| &*service.id.namespace)),
+                namespaces: Vec::from_iter(namespaces),
                 provides: ids(&|service_health| service_health.service.provided_by.contains(name)),
                 calls: ids(&|service_health| service_health.called_by.contains(name)),
                 releases: texts(summaries.values().flat_map(|summary| &summary.releases).copied()),
@@ -295,7 +296,7 @@ impl Diagnostics {
         request: GetApplicationGraph,
     ) -> ApiResult<ApplicationGraph> {
         let standings = self
-            .standings_of_application(caller, &request.name, request.namespace.as_deref())
+            .standings_of_application(caller, &request.name, request.namespace.as_ref())
             .await?;
         let rates = CallRates::read(&self.features.traffic, GroupBy::CallerAndService).await;
         Ok(ApplicationGraph {
@@ -311,7 +312,7 @@ impl Diagnostics {
         self: &Arc<Self>,
         caller: &Caller,
         name: &str,
-        namespace: Option<&str>,
+        namespace: Option<&NamespaceId>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let view = self.kernel.view(caller).await?;
         let book = self.features.traffic.rule_index(&view).await?;

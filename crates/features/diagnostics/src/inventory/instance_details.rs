@@ -159,7 +159,7 @@ impl Diagnostics {
         let drains = self
             .features
             .deployments
-            .drains_at(caller, &view, &address, Some(&*service.id.namespace))
+            .drains_at(caller, &view, &address, Some(&service.id.namespace))
             .await?;
 
         let now = wall_time();

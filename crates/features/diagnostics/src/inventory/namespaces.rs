@@ -47,7 +47,7 @@ pub(super) fn stray_namespace_problems(view: &View, caller: &Caller) -> ApiResul
     for used in visible.iter().filter(|one| !view.is_permanent_namespace(&one.id)) {
         problems.extend(meant_by(&used.id, &visible).map(|meant| OpenProblem {
             namespaces: vec![meant.id.clone()],
-            reason: Some(meant.id.clone()),
+            reason: Some(meant.id.to_string()),
             ..OpenProblem::new(OpenProblemKind::StrayNamespace, &used.id)
         }));
     }

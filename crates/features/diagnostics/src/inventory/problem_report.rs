@@ -170,7 +170,7 @@ impl Diagnostics {
     pub(crate) async fn problem_report(
         self: &Arc<Self>,
         caller: &Caller,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
     ) -> ApiResult<ProblemReport> {
         let view = self.kernel.view(caller).await?;
         let book = self.features.traffic.rule_index(&view).await?;
@@ -193,12 +193,12 @@ impl Diagnostics {
             ..recent_losses(now)
         };
         let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
-            self.shared_health(&book, services_in(&view, namespace.as_deref())),
+            self.shared_health(&book, services_in(&view, namespace.as_ref())),
             self.kernel.search_events(caller, departures),
             self.kernel.search_events(caller, losses),
             Box::pin(self.kernel.search_events(caller, expiries)),
             self.server_problems(caller),
-            self.features.traffic.error_jumps(caller, namespace.as_deref()),
+            self.features.traffic.error_jumps(caller, namespace.as_ref()),
         );
         let services = services?;
         let member_events = if losses.is_empty() {
@@ -216,7 +216,7 @@ impl Diagnostics {
         let caller = caller.clone();
         self.blocking(move |_| {
             let records = view.records();
-            let namespace = namespace.as_deref();
+            let namespace = namespace.as_ref();
             let (drains, corrupt_drains) = visible_drains(view.records(), namespace);
             let mut rules = find_rules(&book, &view, namespace, |_| true);
             rules.retain(|rule| !matches!(rule.state, RuleState::Active | RuleState::Disabled));
@@ -228,7 +228,8 @@ impl Diagnostics {
             );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
             of_clients.extend(stray_namespace_problems(&view, &caller)?);
-            let is_in_namespace = |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == [name]);
+            let is_in_namespace =
+                |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == std::slice::from_ref(name));
             of_clients.retain(is_in_namespace);
             let mut awaited = Vec::from_iter(survey.iter().flat_map(|survey| survey.of_removed_services()));
             awaited.retain(is_in_namespace);

@@ -20,7 +20,7 @@ use orana_api::services::ServiceState;
 use orana_api::timeline::MemberEvent;
 use orana_api::{Message, Side, message};
 use orana_catalog::{CorruptRecord, DisabledCause, Health, Instance, Records, Service, ServiceId, UnhealthyCause};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::fair_share::truncate_each;
 use orana_state::Address;
 use orana_state::audit::AuditEntry;
@@ -159,7 +159,7 @@ pub(crate) fn complete_problems(mut problems: Vec<OpenProblem>, records: &Record
                 .map(|name| name.group.clone())
                 .unwrap_or_default(),
         );
-        identity.extend(problem.namespaces.iter().cloned());
+        identity.extend(problem.namespaces.iter().map(NamespaceId::to_string));
         problem.id = short_hash(&identity);
         problem.summary = summarize(problem);
         problem.mute = mutes::find_mute(records, problem, now);
@@ -258,7 +258,7 @@ fn is_out_on_purpose(health: &ServiceHealth, now: Timestamp) -> bool {
 fn of_service(kind: OpenProblemKind, service_health: &ServiceHealth) -> OpenProblem {
     let service = &service_health.service;
     OpenProblem {
-        namespaces: vec![service.id.namespace.to_string()],
+        namespaces: vec![service.id.namespace.clone()],
         called_by: service_health.called_by.iter().map(ToString::to_string).collect(),
         total: Some(service.provider_count()),
         ..OpenProblem::new(kind, &service.id.to_string())
@@ -436,7 +436,7 @@ fn last_departure(service: &Service, sources: &ProblemSources<'_>) -> Option<Tim
 
 fn of_error_jump(jump: &ErrorJump) -> OpenProblem {
     OpenProblem {
-        namespaces: vec![jump.namespace.to_string()],
+        namespaces: vec![jump.namespace.clone()],
         at: Some(jump.since),
         errors: Some(ErrorShares {
             present: jump.error_share,
@@ -494,7 +494,7 @@ fn of_expiries(sources: &ProblemSources<'_>, explained: &BTreeSet<&str>) -> Vec<
             OpenProblemKind::Expired
         };
         Some(OpenProblem {
-            namespaces: vec![newest.namespace.to_string()],
+            namespaces: vec![newest.namespace.clone()],
             count: Some(entries.len()),
             at: Some(newest.at),
             ..OpenProblem::new(kind, host)
@@ -680,9 +680,11 @@ mod tests {
         let flood = (0..MAX_PROBLEMS_OF_A_KIND).map(|number| ("eve", format!("a{number}")));
         for (account, service) in flood.chain([("ann", "pay".to_owned())]) {
             sources.crashes.push(event(1, &service, "a:1", EventKind::Expired));
-            sources
-                .accounts
-                .add("public", service, Some(orana_state::AccountId::new(account)));
+            sources.accounts.add(
+                &NamespaceId::public(),
+                service,
+                Some(orana_state::AccountId::new(account)),
+            );
         }
         let (problems, omitted) = find_problems(&sources);
         assert_eq!((&*problems.last().unwrap().subject, omitted), ("pay", 1));

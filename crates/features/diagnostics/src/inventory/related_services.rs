@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_catalog::{ClientScope, Service, SubscriptionTarget, View};
+use orana_core::NamespaceId;
 use orana_core::registry::tree;
 
 use crate::Diagnostics;
@@ -23,10 +24,10 @@ fn subscribed_services(view: &View, subject: &SubscriptionTarget) -> Vec<Arc<Ser
 }
 
 /// Those in the namespace, each once, in the order of the view.
-fn distinct(mut services: Vec<Arc<Service>>, namespace: Option<&str>) -> Vec<Arc<Service>> {
+fn distinct(mut services: Vec<Arc<Service>>, namespace: Option<&NamespaceId>) -> Vec<Arc<Service>> {
     services.sort_unstable_by(|one, other| one.id.sort_key().cmp(&other.id.sort_key()));
     services.dedup_by_key(|service| service.serial);
-    services.retain(|service| namespace.is_none_or(|name| *service.id.namespace == *name));
+    services.retain(|service| namespace.is_none_or(|name| service.id.namespace == *name));
     services
 }
 
@@ -36,7 +37,7 @@ impl Diagnostics {
         &self,
         view: &View,
         applications: &BTreeSet<Arc<str>>,
-        namespace: Option<&str>,
+        namespace: Option<&NamespaceId>,
     ) -> Vec<Arc<Service>> {
         let mut services = Vec::new();
         for name in applications {
@@ -59,7 +60,7 @@ impl Diagnostics {
         &self,
         view: &View,
         application: &str,
-        namespace: Option<&str>,
+        namespace: Option<&NamespaceId>,
     ) -> Vec<Arc<Service>> {
         let names = BTreeSet::from([Arc::from(application)]);
         let mut services = self.possible_callees(view, &names, namespace).await;

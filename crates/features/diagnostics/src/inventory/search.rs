@@ -10,7 +10,7 @@ use orana_api::configs::{ListConfigs, RuleState};
 use orana_api::overview::{Search, SearchHit, SearchHitKind, SearchResult};
 use orana_catalog::{ConfigId, Service, View};
 use orana_configs::find_rules;
-use orana_core::is_secret_name;
+use orana_core::{NamespaceId, is_secret_name};
 use orana_kernel::Blocking;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::lookup::{has_words, may_read_details, registrations_at, services_in};
@@ -43,7 +43,7 @@ fn hit(kind: SearchHitKind, id: String) -> SearchHit {
 
 fn hit_in(service: &Service, kind: SearchHitKind, id: String) -> SearchHit {
     SearchHit {
-        namespace: Some(service.id.namespace.to_string()),
+        namespace: Some(service.id.namespace.clone()),
         service: Some(service.id.to_string()),
         ..hit(kind, id)
     }
@@ -93,7 +93,7 @@ fn application_hits(services: &[Arc<Service>], words: &SearchWords) -> Vec<Searc
     }
     let found = applications.into_iter().filter(|(name, _)| words.occur_in(name));
     let hits = found.map(|(name, namespace)| SearchHit {
-        namespace: Some(namespace.to_string()),
+        namespace: Some(namespace.clone()),
         ..hit(SearchHitKind::Application, name.to_string())
     });
     hits.take(MAX_HITS).collect()
@@ -139,7 +139,7 @@ fn detail_hits(view: &View, services: &[Arc<Service>], text: &str) -> Vec<Search
 
 fn rule_hit(id: &ConfigId) -> SearchHit {
     SearchHit {
-        namespace: Some(id.namespace.to_string()),
+        namespace: Some(id.namespace.clone()),
         group: Some(id.group.to_string()),
         data_id: Some(id.display_data_id()),
         ..hit(SearchHitKind::Rule, id.display_data_id())
@@ -154,7 +154,7 @@ impl Diagnostics {
             return Err(ApiError::missing("q"));
         }
         let view = self.kernel.view(caller).await?;
-        let namespace = request.namespace.as_deref();
+        let namespace = request.namespace.as_ref();
         let services = services_in(&view, namespace);
         let words = SearchWords::new(Some(&text));
         let mut readable = services.clone();
@@ -172,7 +172,7 @@ impl Diagnostics {
         for service_health in first {
             let id = &service_health.service.id;
             hits.push(SearchHit {
-                namespace: Some(id.namespace.to_string()),
+                namespace: Some(id.namespace.clone()),
                 group: Some(id.group.to_string()),
                 count: Some(service_health.service.provider_count()),
                 state: Some(service_health.state),
@@ -206,7 +206,7 @@ impl Diagnostics {
         let survey = self.survey(caller).await?;
         let (words, namespace) = (SearchWords::new(Some(&request.q)), request.namespace.clone());
         self.blocking(move |_| {
-            let found = survey.search(&words, namespace.as_deref(), MAX_HITS).into_iter();
+            let found = survey.search(&words, namespace.as_ref(), MAX_HITS).into_iter();
             let hits = found.map(|process| SearchHit {
                 namespace: process.namespace,
                 detail: Some(process.name),
@@ -218,10 +218,15 @@ impl Diagnostics {
     }
 
     /// The services in the event log with exactly this name or interface.
-    async fn former_service_hits(&self, caller: &Caller, name: &str, namespace: Option<&str>) -> Vec<SearchHit> {
+    async fn former_service_hits(
+        &self,
+        caller: &Caller,
+        name: &str,
+        namespace: Option<&NamespaceId>,
+    ) -> Vec<SearchHit> {
         let query = EventQuery {
             subjects: vec![name.to_owned()],
-            namespace: namespace.map(str::to_owned),
+            namespace: namespace.cloned(),
             events: REMOVALS.into(),
             limit: MAX_HITS,
             ..EventQuery::default()
@@ -233,7 +238,7 @@ impl Diagnostics {
             .filter(|entry| entry.service == name);
         let services = BTreeSet::from_iter(named.map(|entry| (entry.service_id, entry.namespace)));
         let hits = services.into_iter().map(|(id, namespace)| SearchHit {
-            namespace: Some(namespace.to_string()),
+            namespace: Some(namespace.clone()),
             ..hit(SearchHitKind::FormerService, id)
         });
         hits.collect()

@@ -303,7 +303,7 @@ impl Diagnostics {
         subjects.push(service.id.interface().to_owned());
         let query = EventQuery {
             subjects,
-            namespace: Some(service.id.namespace.to_string()),
+            namespace: Some(service.id.namespace.clone()),
             events: vec![
                 InstanceEvent::Removed,
                 InstanceEvent::Closed,

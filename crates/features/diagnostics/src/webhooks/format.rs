@@ -187,6 +187,7 @@ fn mask_url_parts(text: &str, url: &str) -> String {
 #[cfg(test)]
 mod tests {
     use orana_api::problems::ProblemSeverity;
+    use orana_core::NamespaceId;
 
     use super::*;
 
@@ -238,7 +239,7 @@ mod tests {
             kind: NotificationKind::Problem,
             id: String::new(),
             severity: ProblemSeverity::Critical,
-            namespaces: vec!["prod".to_owned()],
+            namespaces: vec![NamespaceId::from_stored("prod")],
             summary: format!("<!channel> https://evil.example\n{}", "服".repeat(400)),
             at: None,
         };

@@ -7,7 +7,7 @@ use orana_api::MessageCode;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::ProblemSeverity;
 use orana_catalog::{FeatureRecord, Records};
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_state::{AccountId, Area, Record};
 use orana_transport::shorten;
@@ -52,7 +52,7 @@ pub(super) struct Notification {
     /// The ID of the problem, or the revision of the change.
     pub(super) id: String,
     pub(super) severity: ProblemSeverity,
-    pub(super) namespaces: Vec<String>,
+    pub(super) namespaces: Vec<NamespaceId>,
     pub(super) summary: String,
     /// The start of the problem, or the time of the change.
     pub(super) at: Option<Timestamp>,
@@ -98,7 +98,7 @@ impl FeatureRecord for WebhookProgress {
 
 impl Notification {
     /// A target with namespaces gets nothing about the cluster itself.
-    pub(super) fn is_within(&self, namespaces: &[String]) -> bool {
+    pub(super) fn is_within(&self, namespaces: &[NamespaceId]) -> bool {
         namespaces.is_empty() || self.namespaces.iter().any(|one| namespaces.contains(one))
     }
 }
@@ -143,7 +143,7 @@ impl SteadyProblem {
         }
     }
 
-    fn for_target(&self, namespaces: &[String]) -> Option<&Notification> {
+    fn for_target(&self, namespaces: &[NamespaceId]) -> Option<&Notification> {
         if namespaces.is_empty() {
             return Some(&self.notification);
         }
@@ -212,7 +212,7 @@ impl WebhookProgress {
     pub(super) fn advance(
         &mut self,
         history: &ProblemHistory,
-        namespaces: &[String],
+        namespaces: &[NamespaceId],
         budget: &mut MessageBudget,
     ) -> Vec<Notification> {
         let steady = history.steady.iter().filter_map(|problem| {
@@ -270,7 +270,7 @@ mod tests {
 
     /// Each round has the IDs of its problems, which are also their namespaces. One in uppercase is muted. Returns
     /// `ROUND KIND ID` for each notification.
-    fn notify(progress: &mut WebhookProgress, rounds: &[&str], namespaces: &[String]) -> Vec<String> {
+    fn notify(progress: &mut WebhookProgress, rounds: &[&str], namespaces: &[NamespaceId]) -> Vec<String> {
         let kind = |id| match id {
             'n' => OpenProblemKind::ConfigNotFound,
             's' => OpenProblemKind::StaleClient,
@@ -279,7 +279,7 @@ mod tests {
         };
         let problem = |id: char| OpenProblem {
             id: id.to_ascii_lowercase().to_string(),
-            namespaces: vec![id.to_string()],
+            namespaces: vec![NamespaceId::from_stored(&id.to_string())],
             ..OpenProblem::new(kind(id), "pay")
         };
         let mut history = ProblemHistory::default();
@@ -325,9 +325,9 @@ mod tests {
 
     #[test]
     fn the_problems_of_one_team_leave_room_for_others() {
-        let problem = |id: &str, namespace: Option<String>| OpenProblem {
+        let problem = |id: &str, namespace: Option<&str>| OpenProblem {
             id: id.to_owned(),
-            namespaces: Vec::from_iter(namespace),
+            namespaces: Vec::from_iter(namespace.map(NamespaceId::from_stored)),
             ..OpenProblem::new(OpenProblemKind::NoProvider, "pay")
         };
         for (flooded, victim, account) in [
@@ -346,12 +346,12 @@ mod tests {
                 });
                 Vec::from_iter(rounds.map(|one| one.id))
             };
-            let flood = (0..600).map(|number| problem(&number.to_string(), Some(format!("dev{}", number % flooded))));
+            let flood = (0..600).map(|number| problem(&number.to_string(), Some(&format!("dev{}", number % flooded))));
             let mut open = Vec::from_iter(flood);
             assert_eq!(tell(&open).len(), MAX_ANNOUNCED);
             open.push(OpenProblem {
                 by: account.map(str::to_owned),
-                ..problem("outage", victim.map(str::to_owned))
+                ..problem("outage", victim)
             });
             assert_eq!(tell(&open), ["outage"]);
             assert_eq!(progress.announced.len(), MAX_ANNOUNCED);
@@ -363,7 +363,7 @@ mod tests {
         let told = notify(
             &mut WebhookProgress::starting_after(Revision::ZERO),
             &["ab", "ab"],
-            &["b".to_owned()],
+            &[NamespaceId::from_stored("b")],
         );
         assert_eq!(told, ["1 Problem b"]);
     }
@@ -388,13 +388,13 @@ mod tests {
             (OpenProblemKind::NoProvider, Some("pay has no instances (consumers: 0)")),
         ] {
             let mut problem = OpenProblem {
-                namespaces: vec!["red".to_owned()],
+                namespaces: vec![NamespaceId::from_stored("red")],
                 near_match: Some(near_match.clone()),
                 ..OpenProblem::new(kind, "pay")
             };
             problem.summary = summarize(&problem);
             let steady = SteadyProblem::new(&problem, None);
-            let summary = |namespaces: &[String]| steady.for_target(namespaces).map(|one| one.summary.as_str());
+            let summary = |namespaces: &[NamespaceId]| steady.for_target(namespaces).map(|one| one.summary.as_str());
             assert_eq!(summary(&problem.namespaces), expected);
             assert_eq!(summary(&[]), Some(problem.summary.as_str()));
         }

@@ -11,7 +11,7 @@ use orana_api::ProblemCode;
 use orana_api::client::{ConnectionMode, HttpClient, HttpSettings};
 use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use orana_kernel::audit::{is_routine, namespaces_of};
 use orana_kernel::{Blocking, SystemCaller, record_change};
 use orana_member::wall_time;
@@ -60,9 +60,9 @@ fn retry_delay(failures: u32) -> Duration {
 }
 
 /// The namespaces that a change concerns, for a target that is limited to `wanted`. A drain often names none.
-fn concerned_namespaces(entry: &AuditEntry, system: &SystemCaller, wanted: &[String]) -> Vec<String> {
+fn concerned_namespaces(entry: &AuditEntry, system: &SystemCaller, wanted: &[NamespaceId]) -> Vec<NamespaceId> {
     match entry.note.event.drain().filter(|drain| drain.namespace.is_none()) {
-        None => namespaces_of(entry).into_iter().map(str::to_owned).collect(),
+        None => namespaces_of(entry).into_iter().map(NamespaceId::from_stored).collect(),
         Some(drain) if drain.address == WHOLE_SITE => wanted.to_vec(),
         Some(drain) => {
             let drained = system.drained_namespaces(&drain.address, entry.zxid).into_iter();
@@ -77,7 +77,7 @@ fn concerned_namespaces(entry: &AuditEntry, system: &SystemCaller, wanted: &[Str
 fn take_changes(
     system: &SystemCaller,
     progress: &mut WebhookProgress,
-    namespaces: &[String],
+    namespaces: &[NamespaceId],
     budget: &mut MessageBudget,
 ) -> Vec<Notification> {
     let mut changes = Vec::new();

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use ahash::RandomState;
 use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, TargetKind};
 use orana_api::processes::InstanceState;
+use orana_core::NamespaceId;
 use orana_state::InstanceRecord;
 use orana_wire::spring::{ManagementMetadata, is_management_key};
 
@@ -20,7 +21,7 @@ const DEFAULT_PATH: &str = "/metrics";
 /// An application on a host.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct HostKey<'s> {
-    namespace: &'s str,
+    namespace: &'s NamespaceId,
     application: &'s str,
     host: &'s str,
 }

@@ -186,7 +186,7 @@ impl RuleIndex {
     }
 
     /// Returns the text of each rule in a namespace.
-    pub fn texts(&self, namespace: &str) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
+    pub fn texts(&self, namespace: &NamespaceId) -> impl Fn(&str) -> Option<Arc<str>> + Sync {
         let rules = self.documents.rules.get(namespace);
         move |key| {
             let text = &rules?.get(key)?.text;

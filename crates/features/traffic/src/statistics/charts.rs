@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::monitor::{GetSeries, ListTop, Series, SeriesMark, SeriesPoint, StatisticsSource, TopList};
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Side, message};
 use orana_catalog::{View, application_directory};
-use orana_core::{Secret, Timestamp};
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE, Secret, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::EventQuery;
@@ -80,7 +79,7 @@ fn authorize(query: &mut SeriesQuery, view: &View, caller: &Caller) -> ApiResult
         && let Ok(service) = find_service(view, caller, ServiceRef::new(id, &query.namespace, &None))
     {
         query.service = Some(service.id.short_name().into_owned());
-        query.namespace = Some(service.id.namespace.to_string());
+        query.namespace = Some(service.id.namespace.clone());
         return Ok(());
     }
     // Statistics outlive their services.
@@ -89,9 +88,9 @@ fn authorize(query: &mut SeriesQuery, view: &View, caller: &Caller) -> ApiResult
         .as_ref()
         .map_or("/".into(), |name| application_directory(name).path);
     if !caller.reads_everywhere() {
-        query.namespace.get_or_insert_with(|| DEFAULT_NAMESPACE.to_owned());
+        query.namespace.get_or_insert_with(NamespaceId::public);
     }
-    Ok(caller.check_reading(query.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE), &path)?)
+    Ok(caller.check_reading(query.namespace.as_deref().unwrap_or(PUBLIC_NAMESPACE), &path)?)
 }
 
 impl Traffic {
@@ -230,7 +229,7 @@ impl Traffic {
             limit: MAX_CHANGE_MARKS,
             ..AuditQuery::default()
         };
-        let scope = ChartScope::new(query, services_in(&view, query.namespace.as_deref()));
+        let scope = ChartScope::new(query, services_in(&view, query.namespace.as_ref()));
         self.blocking(move |_| {
             let entries = period.search(view.records(), |entry| scope.includes(entry)).into_iter();
             Ok(entries

@@ -115,7 +115,7 @@ fn describe(service: &Service, methods: &[(String, MethodJump)]) -> ErrorJump {
 
 impl Traffic {
     /// The jumps in the services that the caller may see, in one namespace or in all.
-    pub async fn error_jumps(self: &Arc<Self>, caller: &Caller, namespace: Option<&str>) -> Vec<ErrorJump> {
+    pub async fn error_jumps(self: &Arc<Self>, caller: &Caller, namespace: Option<&NamespaceId>) -> Vec<ErrorJump> {
         if !service::is_offered(self) {
             return Vec::new();
         }
@@ -142,11 +142,11 @@ impl Traffic {
         jumps
     }
 
-    async fn failing_methods(&self, caller: &Caller, namespace: Option<&str>, now: u32) -> Vec<FailingMethod> {
+    async fn failing_methods(&self, caller: &Caller, namespace: Option<&NamespaceId>, now: u32) -> Vec<FailingMethod> {
         let query = SeriesQuery {
             by: GroupBy::Method,
             is_by_namespace: true,
-            namespace: namespace.map(str::to_owned),
+            namespace: namespace.cloned(),
             from: now - RECENT_MINUTES,
             to: now + 1,
             step: RECENT_MINUTES + 1,
@@ -180,7 +180,7 @@ impl Traffic {
 
     async fn minutes_of(&self, failing: &FailingMethod, now: u32) -> BTreeMap<u32, CallTotals> {
         let query = SeriesQuery {
-            namespace: Some(failing.service.id.namespace.to_string()),
+            namespace: Some(failing.service.id.namespace.clone()),
             service: Some(failing.service.id.short_name().into_owned()),
             method: Some(failing.method.clone()),
             from: now - COMPARED_MINUTES,

@@ -7,8 +7,7 @@ use futures_util::future::try_join_all;
 use http::Request;
 use orana_api::ProblemCode;
 use orana_api::client::{HttpClient, HttpSettings, excerpt};
-use orana_api::services::DEFAULT_NAMESPACE;
-use orana_core::percent;
+use orana_core::{PUBLIC_NAMESPACE, percent};
 use orana_state::Address;
 use orana_transport::ApiError;
 use serde::Deserialize;
@@ -139,7 +138,7 @@ fn expression(query: &SeriesQuery, (aggregation, function, metric, _): MetricCol
     let namespace = query
         .namespace
         .as_deref()
-        .map(|id| if id == DEFAULT_NAMESPACE { "" } else { id });
+        .map(|id| if id == PUBLIC_NAMESPACE { "" } else { id });
     let others = [
         ("orana_namespace", namespace),
         ("method", query.method.as_deref()),

@@ -1,7 +1,7 @@
 //! A question about statistics, and the numbers of its answer. Times are minutes since 1970.
 
 use orana_api::monitor::{CallStatistics, Grouping, TopRow};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_member::{MemberQuery, QueryEncoding};
 use serde::{Deserialize, Serialize};
 
@@ -38,7 +38,7 @@ pub(crate) struct SeriesQuery {
     /// Whether the names of the groups begin with their namespace and a space.
     #[serde(default)]
     pub(super) is_by_namespace: bool,
-    pub(super) namespace: Option<String>,
+    pub(super) namespace: Option<NamespaceId>,
     /// The side that has reported the calls.
     pub(super) is_consumer: Option<bool>,
     pub(super) service: Option<String>,

@@ -5,9 +5,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_catalog::{Catalog, Service};
-use orana_core::{Revision, ServiceUrl};
+use orana_core::{PUBLIC_NAMESPACE, Revision, ServiceUrl};
 use orana_member::panic_policy::Mutex;
 use orana_state::Address;
 
@@ -33,7 +32,7 @@ fn choose<'a>(candidates: &[(&'a str, bool)]) -> &'a str {
         .filter(|(_, has_provider)| *has_provider == is_registered);
     let namespaces: BTreeSet<&str> = fitting.map(|(namespace, _)| *namespace).collect();
     match namespaces.first() {
-        None => DEFAULT_NAMESPACE,
+        None => PUBLIC_NAMESPACE,
         Some(only) if namespaces.len() == 1 => only,
         Some(_) => "",
     }

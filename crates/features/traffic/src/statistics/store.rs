@@ -92,13 +92,13 @@ impl SeriesKey {
 
     fn matches(&self, query: &SeriesQuery) -> bool {
         let filters = [
-            (&query.namespace, &self.namespace),
             (&query.service, &self.service),
             (&query.method, &self.method),
             (&query.application, &self.application),
         ];
         query.is_consumer == Some(self.is_consumer)
             && (query.by == GroupBy::Host || query.host.is_some()) == self.service.is_empty()
+            && query.namespace.as_ref().is_none_or(|wanted| *wanted == self.namespace)
             && filters
                 .iter()
                 .all(|(wanted, own)| wanted.as_ref().is_none_or(|wanted| wanted == *own))
@@ -315,7 +315,8 @@ impl SeriesStore {
 
 #[cfg(test)]
 mod tests {
-    use orana_api::services::DEFAULT_NAMESPACE;
+
+    use orana_core::PUBLIC_NAMESPACE;
 
     use super::super::query::start_of_minute;
     use super::*;
@@ -329,7 +330,7 @@ mod tests {
         .unwrap();
         store.collect(
             &url,
-            DEFAULT_NAMESPACE,
+            PUBLIC_NAMESPACE,
             start_of_minute(minute) + Duration::from_secs(40),
         );
     }

@@ -134,7 +134,7 @@ impl ConfigId {
     /// Returns the name that the API and the audit log show.
     pub fn to_name(&self) -> ConfigName {
         ConfigName {
-            namespace: self.namespace.to_string(),
+            namespace: self.namespace.clone(),
             group: self.group.to_string(),
             data_id: self.display_data_id(),
         }

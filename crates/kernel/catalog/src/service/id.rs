@@ -163,7 +163,7 @@ impl ServiceId {
         AuditedService {
             id: self.to_string(),
             name: self.short_name().into_owned(),
-            namespace: self.namespace.to_string(),
+            namespace: self.namespace.clone(),
         }
     }
 

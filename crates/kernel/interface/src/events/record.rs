@@ -29,7 +29,7 @@ pub struct DeliveryRecord {
     /// When the member stopped tracking the change.
     pub at: Timestamp,
     /// The namespace of the resource that a caller must be allowed to read.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The path of that resource.
     pub path: String,
     /// The changed service; `None` for a config.

@@ -10,7 +10,7 @@ use std::time::Duration;
 use orana_access::Caller;
 use orana_api::timeline::MemberEvent;
 use orana_catalog::Exception;
-use orana_core::{Revision, Timestamp};
+use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_member::{MemberQuery, QueryEncoding};
 use orana_state::InstanceEvent;
 use serde::{Deserialize, Serialize};
@@ -152,7 +152,7 @@ impl SystemCaller {
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances. Blocks.
-    pub fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<String> {
+    pub fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<NamespaceId> {
         self.kernel().event_log.drained_namespaces(address, revision)
     }
 }

@@ -83,7 +83,7 @@ pub struct EventQuery {
     /// Words that must all occur in the address, the ID of the service, or the user.
     pub words: String,
     /// `None` for all.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
     /// Empty for all.
     pub events: Vec<InstanceEvent>,
     /// The earliest time.
@@ -280,7 +280,7 @@ impl EventLog {
                 && query
                     .namespace
                     .as_ref()
-                    .is_none_or(|namespace| namespace == entry.client_namespace())
+                    .is_none_or(|namespace| *namespace == entry.client_namespace())
                 && (query.events.is_empty() || query.events.contains(&entry.event))
                 && (subjects.is_empty() || has_subject())
                 && (query.scopes.is_empty() || query.scopes.iter().any(permits))
@@ -405,7 +405,7 @@ impl EventLog {
     }
 
     /// The namespaces in which the latest drain of an address up to `revision` took out instances.
-    pub(crate) fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<String> {
+    pub(crate) fn drained_namespaces(&self, address: &str, revision: Revision) -> BTreeSet<NamespaceId> {
         let mut drained = self.search(&EventQuery {
             subjects: vec![address.to_owned()],
             events: vec![InstanceEvent::Drained],
@@ -415,7 +415,9 @@ impl EventLog {
         drained.retain(|entry| entry.revision <= revision);
         let latest = drained.iter().map(|entry| entry.revision).max();
         let of_latest = drained.iter().filter(|entry| Some(entry.revision) == latest);
-        of_latest.map(|entry| entry.client_namespace().to_owned()).collect()
+        of_latest
+            .map(|entry| NamespaceId::from_stored(entry.client_namespace()))
+            .collect()
     }
 
     /// The blocks of a file, including what was appended since the previous search.
@@ -686,7 +688,7 @@ mod tests {
             event_log.append(&LogRecord::Delivery(DeliveryRecord {
                 revision: Revision(revision),
                 at,
-                namespace: "public".to_owned(),
+                namespace: NamespaceId::public(),
                 path: "/services/shop".to_owned(),
                 service_id: None,
                 config: None,

@@ -2,6 +2,7 @@
 //! names of the fields: `namespace`, `service`, and the `id` in a path below `/v1/services`.
 
 use orana_api::{PathValues, TextList};
+use orana_core::NamespaceId;
 use serde_json::Value;
 
 use super::fields::SentFields;
@@ -10,7 +11,7 @@ use super::fields::SentFields;
 #[derive(Debug, Default)]
 pub struct RequestScope {
     /// The ids of namespaces.
-    pub namespaces: Vec<String>,
+    pub namespaces: Vec<NamespaceId>,
     /// The ids of services, which can have a namespace in them.
     pub services: Vec<String>,
 }
@@ -24,13 +25,14 @@ impl RequestScope {
             _ => Vec::new(),
         };
         RequestScope {
-            namespaces: Vec::from_iter(namespace.map(str::to_owned)),
+            namespaces: Vec::from_iter(namespace.map(NamespaceId::from_stored)),
             services,
         }
     }
 
     pub(super) fn add_path(&mut self, path: &str, values: &PathValues) {
-        self.namespaces.extend(values.get("namespace").cloned());
+        self.namespaces
+            .extend(values.get("namespace").map(|id| NamespaceId::from_stored(id)));
         self.services.extend(values.get("service").cloned());
         if path.starts_with("/v1/services/") {
             self.services.extend(values.get("id").cloned());

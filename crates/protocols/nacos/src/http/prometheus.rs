@@ -6,6 +6,7 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
+use orana_core::NamespaceId;
 use serde::Deserialize;
 
 use super::response::{NamingRequest, server_down};
@@ -15,7 +16,7 @@ use crate::features::NacosFeatures;
 /// What the path names.
 #[derive(Deserialize)]
 struct TargetPath {
-    namespace: Option<String>,
+    namespace: Option<NamespaceId>,
     service: Option<String>,
 }
 

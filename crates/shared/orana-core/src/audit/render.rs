@@ -103,8 +103,8 @@ impl AuditEvent {
             | Self::NamespaceCreated { namespace }
             | Self::NamespaceUpdated { namespace }
             | Self::RolloutPolicyChanged { namespace, .. }
-            | Self::NamespaceDeleted { namespace } => namespace.clone(),
-            Self::GateChanged { namespace, service, .. } => service.as_ref().unwrap_or(namespace).clone(),
+            | Self::NamespaceDeleted { namespace } => namespace.to_string(),
+            Self::GateChanged { namespace, service, .. } => service.as_deref().unwrap_or(namespace).to_owned(),
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => drain.to_string(),
             Self::InstanceAdded(instance)
             | Self::InstanceRemoved(instance)

@@ -4,14 +4,14 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Revision;
+use crate::{NamespaceId, Revision};
 
 /// The name of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ConfigName {
     /// Such as `public`.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// Such as `DEFAULT_GROUP` or `dubbo`.
     pub group: String,
     /// The data ID.
@@ -22,7 +22,7 @@ impl ConfigName {
     /// Takes the names as they are. The server checks them.
     pub fn new(namespace: &str, group: &str, data_id: &str) -> ConfigName {
         ConfigName {
-            namespace: namespace.to_owned(),
+            namespace: NamespaceId::from_stored(namespace),
             group: group.to_owned(),
             data_id: data_id.to_owned(),
         }
@@ -74,7 +74,7 @@ pub struct AuditedService {
     /// The application name, or `INTERFACE:VERSION:GROUP` for a Dubbo interface.
     pub name: String,
     /// The ID of the namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
 }
 
 /// An instance in an audit event.
@@ -96,7 +96,7 @@ pub struct AuditedProblem {
     /// The service, config, client or member that has the problem.
     pub subject: String,
     /// The ID of the namespace, if the problem is limited to one.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 
 /// A user or token in an audit event.
@@ -116,7 +116,7 @@ pub struct DrainId {
     /// `HOST`, `HOST:PORT`, or `*` for the whole site.
     pub address: String,
     /// The namespace, unless the drain applies to all namespaces.
-    pub namespace: Option<String>,
+    pub namespace: Option<NamespaceId>,
 }
 
 /// An earlier change that was undone.
@@ -278,7 +278,7 @@ pub struct RoutingChange {
     /// What happened.
     pub kind: RoutingChangeKind,
     /// The ID of the namespace.
-    pub namespace: String,
+    pub namespace: NamespaceId,
     /// The directory of the rule, such as `/dubbo/a.B/routers`, or the node of the mapping.
     pub path: String,
     /// The Dubbo interface.

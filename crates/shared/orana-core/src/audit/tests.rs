@@ -7,7 +7,7 @@ fn instance(name: &str) -> AuditedInstance {
         service: AuditedService {
             id: format!("{name}@G@dev"),
             name: name.to_owned(),
-            namespace: "dev".to_owned(),
+            namespace: NamespaceId::from_stored("dev"),
         },
         address: "h:1".to_owned(),
     }
@@ -15,7 +15,7 @@ fn instance(name: &str) -> AuditedInstance {
 
 fn config() -> ConfigName {
     ConfigName {
-        namespace: "dev".to_owned(),
+        namespace: NamespaceId::from_stored("dev"),
         group: "G".to_owned(),
         data_id: "shop.yaml".to_owned(),
     }
@@ -24,7 +24,7 @@ fn config() -> ConfigName {
 fn drain() -> DrainId {
     DrainId {
         address: "h:1".to_owned(),
-        namespace: Some("dev".to_owned()),
+        namespace: Some(NamespaceId::from_stored("dev")),
     }
 }
 
@@ -43,7 +43,7 @@ fn an_event_keeps_its_namespace_whatever_its_names_contain() {
         namespace: None,
     };
     let creation = AuditEvent::NamespaceCreated {
-        namespace: "dev".to_owned(),
+        namespace: NamespaceId::from_stored("dev"),
     };
     for (event, text) in [
         (call, "call my shop@G@dev find at h:1"),

@@ -1,5 +1,7 @@
 //! Bounds the size of an event. Clients choose most of its names, and a ZooKeeper path alone can be a megabyte long.
 
+use crate::NamespaceId;
+
 use super::{AuditEvent, AuditedInstance, AuditedService, ConfigName, RoutingChange};
 
 const MAX_TEXT_BYTES: usize = 1024;
@@ -27,10 +29,10 @@ impl AuditEvent {
             Self::ConfigsExported { namespace }
             | Self::NamespaceCreated { namespace }
             | Self::NamespaceUpdated { namespace }
-            | Self::NamespaceDeleted { namespace } => truncate_text(namespace),
+            | Self::NamespaceDeleted { namespace } => truncate_namespace(namespace),
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => {
                 truncate_text(&mut drain.address);
-                drain.namespace.iter_mut().for_each(truncate_text);
+                drain.namespace.iter_mut().for_each(truncate_namespace);
             }
             Self::InstanceAdded(instance)
             | Self::InstanceRemoved(instance)
@@ -42,11 +44,11 @@ impl AuditEvent {
             }
             Self::ProblemMuted(problem) | Self::ProblemUnmuted(problem) => {
                 truncate_text(&mut problem.subject);
-                problem.namespace.iter_mut().for_each(truncate_text);
+                problem.namespace.iter_mut().for_each(truncate_namespace);
             }
-            Self::RolloutPolicyChanged { namespace, .. } => truncate_text(namespace),
+            Self::RolloutPolicyChanged { namespace, .. } => truncate_namespace(namespace),
             Self::GateChanged { namespace, service, .. } => {
-                truncate_text(namespace);
+                truncate_namespace(namespace);
                 service.iter_mut().for_each(truncate_text);
             }
             Self::WebhookAdded { name } | Self::WebhookRemoved { name } => truncate_text(name),
@@ -71,10 +73,10 @@ impl AuditEvent {
                 truncate_text(&mut account.role);
             }
             Self::ConfigsDeleted(configs) => truncate_list(configs, truncate_config),
-            Self::ConfigsImported { namespace } => namespace.iter_mut().for_each(truncate_text),
+            Self::ConfigsImported { namespace } => namespace.iter_mut().for_each(truncate_namespace),
             Self::ConfigsCloned { from, to } => {
-                truncate_text(from);
-                truncate_text(to);
+                truncate_namespace(from);
+                truncate_namespace(to);
             }
             Self::RuleTemplateApplied {
                 application, services, ..
@@ -91,7 +93,7 @@ impl AuditEvent {
             }
             Self::SuspectsReleased { service, namespace } => {
                 service.iter_mut().for_each(truncate_service);
-                namespace.iter_mut().for_each(truncate_text);
+                namespace.iter_mut().for_each(truncate_namespace);
             }
             Self::SitePolicySet { services, .. } => truncate_list(services, truncate_service),
             Self::LoggedIn { account, .. } => truncate_text(account),
@@ -115,13 +117,20 @@ fn truncate_text(text: &mut String) {
     }
 }
 
+/// A denied request can name any namespace, including an invalid one.
+fn truncate_namespace(namespace: &mut NamespaceId) {
+    let mut name = namespace.to_string();
+    truncate_text(&mut name);
+    *namespace = NamespaceId::from_stored(&name);
+}
+
 fn truncate_list<T>(items: &mut Vec<T>, truncate_item: fn(&mut T)) {
     items.truncate(MAX_LIST_ITEMS);
     items.iter_mut().for_each(truncate_item);
 }
 
 fn truncate_config(config: &mut ConfigName) {
-    truncate_text(&mut config.namespace);
+    truncate_namespace(&mut config.namespace);
     truncate_text(&mut config.group);
     truncate_text(&mut config.data_id);
 }
@@ -129,7 +138,7 @@ fn truncate_config(config: &mut ConfigName) {
 fn truncate_service(service: &mut AuditedService) {
     truncate_text(&mut service.id);
     truncate_text(&mut service.name);
-    truncate_text(&mut service.namespace);
+    truncate_namespace(&mut service.namespace);
 }
 
 fn truncate_instance(instance: &mut AuditedInstance) {
@@ -138,7 +147,7 @@ fn truncate_instance(instance: &mut AuditedInstance) {
 }
 
 fn truncate_routing_change(change: &mut RoutingChange) {
-    truncate_text(&mut change.namespace);
+    truncate_namespace(&mut change.namespace);
     truncate_text(&mut change.path);
     truncate_text(&mut change.interface);
     truncate_text(&mut change.value);

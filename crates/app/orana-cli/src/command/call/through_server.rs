@@ -4,6 +4,7 @@
 use orana::ErrorCode;
 use orana_api::test_calls::{CallMethod, CallOutcome};
 use orana_api::{TextList, TimeSpan};
+use orana_core::NamespaceId;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
@@ -11,7 +12,7 @@ use super::{CallCommand, CallFailure, CallReport};
 use crate::failure::{CommandError, FailureKind};
 
 impl CallCommand {
-    pub(super) fn call_through_server(&self, namespace: &str) -> Result<(), CommandError> {
+    pub(super) fn call_through_server(&self, namespace: &NamespaceId) -> Result<(), CommandError> {
         let server = &self.source.server;
         let unsupported = [("--times", self.times > 1), ("--retries", self.retries > 0)];
         self.consumer.check_via_server(&unsupported)?;

@@ -9,6 +9,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use clap::Args;
 use orana_api::transfers::{ExportConfigs, ExportedConfigs, SkipReason, SkippedFile, TransferStatus};
+use orana_core::NamespaceId;
 use orana_server::read_config_directory;
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use tempfile::NamedTempFile;
@@ -101,7 +102,7 @@ fn write_private(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 impl ExportArgs {
-    pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: NamespaceId) -> Result<(), CommandError> {
         let target = &self.target;
         let mut exported = {
             let _reading = progress::count("reading the configurations", None);

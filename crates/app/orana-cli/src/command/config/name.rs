@@ -3,6 +3,7 @@
 use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigName, ListConfigs};
+use orana_core::NamespaceId;
 
 use crate::args::namespace_args::namespace_id;
 use crate::args::operator_args::OperatorArgs;
@@ -18,7 +19,7 @@ const RULE_ENDINGS: [&str; 4] = [".configurators", ".condition-router", ".tag-ro
 pub(in crate::command) struct ConfigScope<'a> {
     pub(in crate::command) client: &'a OperatorArgs,
     /// The id that `-n` names.
-    pub(in crate::command) namespace: Option<String>,
+    pub(in crate::command) namespace: Option<NamespaceId>,
     /// Whether the command is `orana rule`.
     pub(in crate::command) is_rule: bool,
 }
@@ -54,7 +55,7 @@ fn choose_group(key: &str, groups: &[String], may_create: bool) -> Result<String
 }
 
 impl ConfigScope<'_> {
-    pub(in crate::command) fn namespace_or_default(&self) -> Result<String, CommandError> {
+    pub(in crate::command) fn namespace_or_default(&self) -> Result<NamespaceId, CommandError> {
         match &self.namespace {
             Some(id) => Ok(id.clone()),
             None => self.client.as_ref().default_namespace(),
@@ -75,7 +76,10 @@ impl ConfigScope<'_> {
         let key = parts.next().unwrap_or_default().to_owned();
         let group = parts.next().map(str::to_owned);
         let namespace = parts.next().map(|named| namespace_id(self.client, named)).transpose()?;
-        for (inline, option) in [(&group, &name.group), (&namespace, &self.namespace)] {
+        for (inline, option) in [
+            (group.as_deref(), name.group.as_deref()),
+            (namespace.as_deref(), self.namespace.as_deref()),
+        ] {
             if let (Some(inline), Some(option)) = (inline, option)
                 && inline != option
             {
@@ -109,7 +113,7 @@ impl ConfigScope<'_> {
         })
     }
 
-    fn groups_with(&self, namespace: &str, key: &str, are_deleted: bool) -> Result<Vec<String>, CommandError> {
+    fn groups_with(&self, namespace: &NamespaceId, key: &str, are_deleted: bool) -> Result<Vec<String>, CommandError> {
         let list = self.client.send(&ListConfigs {
             namespace: Some(namespace.to_owned()),
             deleted: Some(are_deleted),

@@ -8,6 +8,7 @@ use orana_api::transfers::{
     ComparedConfig, ComparisonState, ExportConfigs, ExportedConfigs, SkipReason, SkippedFile, TransferFile,
 };
 use orana_api::{ContentBytes, MASK, masked_lines};
+use orana_core::NamespaceId;
 use orana_wire::nacos::archive::{self, ArchiveFile, ArchiveForm, ArchivedConfig};
 use serde::Serialize;
 
@@ -130,7 +131,11 @@ fn read_one(client: &OperatorArgs, name: ConfigName) -> Result<Contents, Command
 }
 
 impl OtherSite<'_> {
-    fn connect(&self, client: &OperatorArgs, namespace: &str) -> Result<(OperatorArgs, String), CommandError> {
+    fn connect(
+        &self,
+        client: &OperatorArgs,
+        namespace: &NamespaceId,
+    ) -> Result<(OperatorArgs, NamespaceId), CommandError> {
         let other = client.of_context(self.context);
         let namespace = namespace_id(&other, self.namespace.unwrap_or(&exact_id(namespace)))?;
         Ok((other, namespace))
@@ -161,7 +166,7 @@ impl OtherSite<'_> {
         let namespace = &scope.namespace_or_default()?;
         let (other, other_namespace) = self.connect(scope.client, namespace)?;
         let mut skipped = Vec::new();
-        let mut read = |client: &OperatorArgs, namespace: &str| -> Result<Contents, CommandError> {
+        let mut read = |client: &OperatorArgs, namespace: &NamespaceId| -> Result<Contents, CommandError> {
             let request = ExportConfigs {
                 namespace: namespace.to_owned(),
                 group: group.map(str::to_owned),

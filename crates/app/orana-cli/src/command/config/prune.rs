@@ -3,6 +3,7 @@
 use clap::Args;
 use orana_api::TimeSpan;
 use orana_api::configs::DeleteConfigs;
+use orana_core::NamespaceId;
 
 use super::write::ChangeArgs;
 use crate::args::operator_args::OperatorArgs;
@@ -19,7 +20,7 @@ pub(super) struct PruneArgs {
 }
 
 impl PruneArgs {
-    pub(super) fn run(self, client: &OperatorArgs, namespace: &str) -> Result<(), CommandError> {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: &NamespaceId) -> Result<(), CommandError> {
         let request = DeleteConfigs {
             namespace: namespace.to_owned(),
             configs: Vec::new(),

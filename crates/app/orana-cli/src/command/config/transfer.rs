@@ -11,12 +11,12 @@ use orana_api::transfers::{
     TransferStatus,
 };
 use orana_api::{Endpoint, MessageCode};
-use orana_core::Revision;
+use orana_core::{NamespaceId, Revision};
 use orana_server::{read_config_directory, read_flat_directory, read_import_file};
 use orana_wire::nacos::archive;
 
 use super::other_site::{check_complete, in_group};
-use crate::args::namespace_args::{PUBLIC, exact_id, namespace_id};
+use crate::args::namespace_args::{exact_id, namespace_id};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::change_report::changed_namespaces;
@@ -180,7 +180,7 @@ impl ImportArgs {
     pub(crate) fn run(
         self,
         client: &OperatorArgs,
-        namespace: Option<String>,
+        namespace: Option<NamespaceId>,
     ) -> Result<Vec<SkippedFile>, CommandError> {
         let bytes = self.read_source()?;
         let is_zip = bytes.starts_with(b"PK");
@@ -196,7 +196,7 @@ impl ImportArgs {
         }
         let import = ImportConfigs {
             all_namespaces: namespace.is_none(),
-            namespace: namespace.unwrap_or_else(|| PUBLIC.to_owned()),
+            namespace: namespace.unwrap_or(NamespaceId::public()),
             archive: Some(BASE64_STANDARD.encode(bytes)),
             policy: self.plan.policy.into(),
             reason: self.plan.reason.clone(),
@@ -211,7 +211,7 @@ impl ImportArgs {
 }
 
 impl CloneArgs {
-    pub(super) fn run(self, client: &OperatorArgs, namespace: String) -> Result<(), CommandError> {
+    pub(super) fn run(self, client: &OperatorArgs, namespace: NamespaceId) -> Result<(), CommandError> {
         if let Some(context) = &self.to_context {
             return self.copy_to_site(client, namespace, &client.of_context(context));
         }
@@ -240,7 +240,7 @@ impl CloneArgs {
     fn copy_to_site(
         &self,
         source: &OperatorArgs,
-        namespace: String,
+        namespace: NamespaceId,
         target: &OperatorArgs,
     ) -> Result<(), CommandError> {
         let to = namespace_id(target, self.to.as_deref().unwrap_or(&exact_id(&namespace)))?;

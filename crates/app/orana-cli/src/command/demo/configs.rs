@@ -3,6 +3,7 @@
 use orana_api::client::ApiClient;
 use orana_api::configs::{ConfigName, PutConfig};
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace};
+use orana_core::NamespaceId;
 
 use super::environment::Stage;
 use crate::failure::CommandError;
@@ -63,7 +64,7 @@ const CONFIGS: [ShopConfig; 5] = [
 pub(super) async fn publish(api: &ApiClient, stage: &Stage) -> Result<(), CommandError> {
     if stage.is_production() {
         let request = ChangeNamespace {
-            id: stage.id.to_owned(),
+            id: NamespaceId::from_stored(stage.id),
             name: Some(stage.name.to_owned()),
             description: Some(stage.description.to_owned()),
         };

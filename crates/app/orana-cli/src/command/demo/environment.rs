@@ -3,8 +3,9 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
+use orana_core::PUBLIC_NAMESPACE;
+
 use super::DemoAddresses;
-use crate::args::namespace_args::PUBLIC;
 
 /// No client writes a file, and each is patient with a busy host.
 pub(super) const CLIENT_PARAMETERS: &str = "file-cache=false&timeout=30000";
@@ -24,7 +25,7 @@ pub(super) struct Stage {
 
 pub(super) static STAGES: [Stage; 3] = [
     Stage {
-        id: PUBLIC,
+        id: PUBLIC_NAMESPACE,
         name: "production",
         description: "What customers use",
         values: [
@@ -86,7 +87,7 @@ pub(super) fn local_or_localhost(host: Ipv4Addr) -> Ipv4Addr {
 
 impl Stage {
     pub(super) fn is_production(&self) -> bool {
-        self.id == PUBLIC
+        self.id == PUBLIC_NAMESPACE
     }
 }
 

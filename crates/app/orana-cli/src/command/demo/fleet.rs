@@ -12,7 +12,7 @@ use orana::Application;
 use orana::instance::{InstanceRegistration, InstanceWatch, ServiceInstance};
 use orana_api::client::ApiClient;
 use orana_api::transfers::{ConflictPolicy, ImportConfigs, TransferFile};
-use orana_core::percent;
+use orana_core::{NamespaceId, percent};
 use orana_zookeeper::{ConnectionOptions, NodeAccess, NodeOptions, ReplyError, ZooKeeperClient};
 use tokio::task::JoinSet;
 
@@ -92,7 +92,7 @@ fn config_name(number: usize) -> String {
 
 /// Returns when all instances are registered and all clients have subscribed.
 pub(super) async fn start(api: &ApiClient, environment: &Environment<'_>) -> Result<Fleet, CommandError> {
-    import_configs(api, environment.stage.id).await?;
+    import_configs(api, &NamespaceId::from_stored(environment.stage.id)).await?;
     let address = &environment.server.zookeeper.to_string();
     let sessions = stream::iter(Process::all(DUBBO_APPLICATIONS))
         .map(|process| with_restarts(move || register_dubbo(address, process)));
@@ -111,7 +111,7 @@ pub(super) async fn start(api: &ApiClient, environment: &Environment<'_>) -> Res
 }
 
 /// Writes all configs as one change, like the import of a Nacos database.
-async fn import_configs(api: &ApiClient, namespace: &str) -> Result<(), CommandError> {
+async fn import_configs(api: &ApiClient, namespace: &NamespaceId) -> Result<(), CommandError> {
     let file = |number| TransferFile {
         path: format!("{CONFIG_GROUP}/{}", config_name(number)),
         content: format!("server:\n  port: 8080\npool:\n  size: {}\n", number % 50 + 1).into(),

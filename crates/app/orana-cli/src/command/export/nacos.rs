@@ -13,7 +13,7 @@ use futures_util::future::join_all;
 use orana_api::accounts::GetSession;
 use orana_api::drains::ListDrains;
 use orana_api::services::{ListNamespaces, Namespace};
-use orana_core::ServiceUrl;
+use orana_core::{NamespaceId, ServiceUrl};
 
 use self::plan::{DocumentStatus, ExportPlan, PlannedDocument};
 use self::survey::ExportSurvey;
@@ -154,7 +154,7 @@ impl NacosExportArgs {
     fn select_namespaces(&self, server: &ServerArgs) -> Result<Vec<Namespace>, CommandError> {
         let mut namespaces = server.send(&ListNamespaces { brief: true })?.namespaces;
         let wanted = self.namespace.iter().map(|name| namespace_id(server, name));
-        let wanted: Vec<String> = wanted.collect::<Result<_, _>>()?;
+        let wanted: Vec<NamespaceId> = wanted.collect::<Result<_, _>>()?;
         namespaces.retain(|namespace| wanted.is_empty() || wanted.contains(&namespace.id));
         Ok(namespaces)
     }

@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use orana_api::imports::{ConfigTimes, ImportStats, RegistrationCopy};
-use orana_core::{ServiceUrl, Timestamp};
+use orana_core::{PUBLIC_NAMESPACE, ServiceUrl, Timestamp};
 use orana_wire::nacos::content_md5;
 
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use super::report::ImportAction;
 use super::stat_copier::send_stats;
-use crate::args::namespace_args::PUBLIC;
 use crate::failure::{CommandError, FailureKind};
 use crate::migration::nacos_api::{
     ApiVersion, CONCURRENCY, ConfigPages, DocumentId, DocumentTimes, ListedConfig, NacosApi, NacosDocument,
@@ -131,7 +130,7 @@ impl PolledRegistry for NacosRegistry {
         namespaces.extend(created.iter().map(|document| document.id.namespace().to_owned()));
         // Applications can use a namespace that was never created. Nacos does not list it.
         let named: BTreeSet<String> = import.named_roots().map(str::to_owned).collect();
-        namespaces.extend(named.iter().filter(|name| *name != PUBLIC).cloned());
+        namespaces.extend(named.iter().filter(|name| *name != PUBLIC_NAMESPACE).cloned());
         if !named.is_empty() {
             created.retain(|document| named.contains(document.id.namespace()));
         }
@@ -182,7 +181,12 @@ fn config_times(id: &DocumentId, md5: &str, times: DocumentTimes) -> Option<Conf
         return None;
     };
     Some(ConfigTimes {
-        namespace: if namespace.is_empty() { PUBLIC } else { namespace }.to_owned(),
+        namespace: if namespace.is_empty() {
+            PUBLIC_NAMESPACE
+        } else {
+            namespace
+        }
+        .to_owned(),
         group: group.clone(),
         data_id: key.clone(),
         md5: md5.to_owned(),

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 
-use crate::args::namespace_args::{PUBLIC, describe_namespaces};
+use orana_core::PUBLIC_NAMESPACE;
+
+use crate::args::namespace_args::describe_namespaces;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::{print, progress};
 
@@ -106,7 +108,8 @@ impl ImportReport {
             print::text(&format!("{name:8}  {path}"))
         } else {
             let namespace = path.split('/').nth(1).filter(|_| self.paths_have_namespaces);
-            self.changed_namespaces.insert(namespace.unwrap_or(PUBLIC).to_owned());
+            self.changed_namespaces
+                .insert(namespace.unwrap_or(PUBLIC_NAMESPACE).to_owned());
             Ok(())
         }
     }

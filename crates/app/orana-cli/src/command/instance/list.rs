@@ -8,7 +8,7 @@ use orana_api::instances::ListedInstance;
 use orana_api::processes::{self, Process};
 use orana_api::services::{Service, ServiceKind};
 use orana_api::{MAX_PAGE_SIZE, Protocol};
-use orana_core::{Address, Category};
+use orana_core::{Address, Category, NamespaceId};
 use serde::Serialize;
 
 use super::{InstanceArgs, suspects};
@@ -131,7 +131,7 @@ fn list_server(about: &ServiceArgs, found: &ServerServices<'_>) -> Result<(), Co
     if entries.is_empty() && !is_all_services {
         return Err(found.not_found("instances"));
     }
-    note_if_empty(entries.len(), found.namespace.as_deref());
+    note_if_empty(entries.len(), found.namespace.as_ref());
     Ok(())
 }
 
@@ -220,14 +220,14 @@ fn wide_row(details: &InstanceDetails) -> [String; 4] {
     ])
 }
 
-fn list_address(host: String, namespace: Option<String>, client: &OperatorArgs) -> Result<(), CommandError> {
+fn list_address(host: String, namespace: Option<NamespaceId>, client: &OperatorArgs) -> Result<(), CommandError> {
     let found = client.send(&GetAddress {
         host,
         namespace: namespace.clone(),
         size: Some(MAX_PAGE_SIZE),
         ..GetAddress::default()
     })?;
-    note_if_empty(found.page.total, namespace.as_deref());
+    note_if_empty(found.page.total, namespace.as_ref());
     let rows = found.registrations.iter().map(|registration| {
         let process = &registration.process;
         row([

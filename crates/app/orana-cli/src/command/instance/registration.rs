@@ -70,7 +70,7 @@ struct TargetArgs {
 /// The registration that a command changed.
 #[derive(Serialize)]
 struct ChangedRegistration<'a> {
-    namespace: &'a str,
+    namespace: &'a NamespaceId,
     service: &'a str,
     id: &'a str,
 }
@@ -98,7 +98,7 @@ impl TargetArgs {
 
 impl Target {
     fn report(&self, verb: &str, service: &str, id: &str) -> Result<(), CommandError> {
-        let namespace = self.namespace.as_str();
+        let namespace = &self.namespace;
         let message = format!("{verb} `{id}` of service `{service}` in namespace `{namespace}`");
         self.output
             .report(&ChangedRegistration { namespace, service, id }, &message)

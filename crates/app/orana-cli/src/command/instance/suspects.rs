@@ -3,6 +3,7 @@
 use clap::Args;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::suspects::{ListSuspects, ReleaseSuspects};
+use orana_core::NamespaceId;
 
 use crate::args::list_args::ScopeArgs;
 use crate::args::namespace_args::describe_namespaces;
@@ -40,7 +41,7 @@ impl EvictArgs {
     }
 }
 
-pub(super) fn list(namespace: Option<String>, client: &OperatorArgs) -> Result<(), CommandError> {
+pub(super) fn list(namespace: Option<NamespaceId>, client: &OperatorArgs) -> Result<(), CommandError> {
     let namespaces = describe_namespaces(&namespace);
     let list = client.send(&ListSuspects {
         namespace,

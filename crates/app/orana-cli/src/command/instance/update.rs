@@ -35,7 +35,7 @@ impl UpdateArgs {
         let changed = client.send(&ChangeInstance {
             id: service.id,
             address: address.clone(),
-            namespace: Some(service.namespace.to_string()),
+            namespace: Some(service.namespace.clone()),
             enabled: self.enabled,
             weight: self.weight,
             metadata: has_metadata.then(|| metadata.collect()),

@@ -83,7 +83,7 @@ struct KnownInstances(BTreeMap<(&'static str, String), ServiceInstance>);
 impl WatchCommand {
     pub(crate) fn run(self) -> Result<(), CommandError> {
         match self.about.find()? {
-            ListSource::Server(found) => self.poll(found.namespace.as_deref()),
+            ListSource::Server(found) => self.poll(found.namespace.as_ref()),
             ListSource::Registries(registries) => block_on(self.watch(registries)),
         }
     }

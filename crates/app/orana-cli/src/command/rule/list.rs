@@ -2,6 +2,7 @@
 
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListRules};
+use orana_core::NamespaceId;
 
 use crate::args::namespace_args::note_if_empty;
 use crate::args::operator_args::OperatorArgs;
@@ -10,7 +11,7 @@ use crate::terminal::table_cell::row;
 
 pub(super) fn rules(
     client: &OperatorArgs,
-    namespace: Option<String>,
+    namespace: Option<NamespaceId>,
     words: Option<String>,
 ) -> Result<(), CommandError> {
     let list = client.send(&ListRules {
@@ -19,7 +20,7 @@ pub(super) fn rules(
         size: Some(MAX_PAGE_SIZE),
         ..ListRules::default()
     })?;
-    note_if_empty(list.page.total, namespace.as_deref());
+    note_if_empty(list.page.total, namespace.as_ref());
     let rows = list.rules.iter().map(|rule| {
         let ConfigSummary { name, current, .. } = &rule.config;
         row([

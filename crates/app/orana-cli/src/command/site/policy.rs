@@ -5,6 +5,7 @@ use orana_api::site_policies::{
     GetServiceSites, ListSitePolicies, RemoteInstances, ServiceSites, SetSitePolicy, SitePolicy, SiteSelection,
 };
 use orana_api::sites::LinkState;
+use orana_core::NamespaceId;
 
 use crate::args::grammar::one_of;
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs};
@@ -77,7 +78,7 @@ impl SitePolicyCommand {
     }
 }
 
-fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandError> {
+fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
     let list = client.send(&ListSitePolicies { namespace })?;
     if list.policies.is_empty() {
         return client.report(&list, "all services have the policy fallback");
@@ -89,7 +90,7 @@ fn list(client: &OperatorArgs, namespace: Option<String>) -> Result<(), CommandE
     client.print_rows(&list, ["SERVICE", "POLICY"], rows, None)
 }
 
-fn print_sites(client: &OperatorArgs, sites: &ServiceSites, namespace: &str) -> Result<(), CommandError> {
+fn print_sites(client: &OperatorArgs, sites: &ServiceSites, namespace: &NamespaceId) -> Result<(), CommandError> {
     if client.is_structured() {
         return client.print(sites);
     }

@@ -4,12 +4,11 @@ use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use http::Method;
-use orana_core::percent;
+use orana_core::{PUBLIC_NAMESPACE, percent};
 use orana_wire::nacos::Instance;
 
 use super::responses::ConfigDetails;
 use super::{ApiVersion, Fields, NAMESPACES_V1, NacosApi, decode, fields};
-use crate::args::namespace_args::PUBLIC;
 use crate::failure::CommandError;
 
 pub(super) const CONFIGS_V1: &str = "/nacos/v1/cs/configs";
@@ -55,7 +54,7 @@ pub(crate) struct DocumentTimes {
 /// Version 3 calls the public namespace by its name.
 pub(super) fn namespace_parameter(namespace: &str, version: ApiVersion) -> String {
     if namespace.is_empty() && version == ApiVersion::V3 {
-        PUBLIC.to_owned()
+        PUBLIC_NAMESPACE.to_owned()
     } else {
         namespace.to_owned()
     }
@@ -256,7 +255,7 @@ fn present<const N: usize>(fields: [(&'static str, Option<String>); N]) -> Field
 impl NacosDocument {
     /// `None` for the public namespace, which exists everywhere.
     pub(crate) fn namespace(id: &str, name: &str, description: &str) -> Option<NacosDocument> {
-        let is_public = id.is_empty() || id == PUBLIC;
+        let is_public = id.is_empty() || id == PUBLIC_NAMESPACE;
         (!is_public).then(|| NacosDocument {
             id: DocumentId::Namespace(id.to_owned()),
             content: hash(name),

@@ -5,6 +5,7 @@ use orana_api::rollouts::{
     DEFAULT_PERCENT, DeleteRolloutPolicy, ListRolloutPolicies, ListRollouts, Rollout, RolloutPolicy, RolloutState,
     SetRolloutPolicy,
 };
+use orana_core::NamespaceId;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -55,13 +56,16 @@ pub(super) fn posted_policy(request: &PageRequest) -> ApiResult<RolloutPolicy> {
     })
 }
 
-pub(super) async fn namespace_policy(request: &PageRequest, namespace: &str) -> ApiResult<Option<RolloutPolicy>> {
+pub(super) async fn namespace_policy(
+    request: &PageRequest,
+    namespace: &NamespaceId,
+) -> ApiResult<Option<RolloutPolicy>> {
     let mut policies = request
         .call_quietly(&ListRolloutPolicies {})
         .await?
         .policies
         .into_iter();
-    Ok(policies.find(|one| one.namespace == namespace).map(|one| one.policy))
+    Ok(policies.find(|one| one.namespace == *namespace).map(|one| one.policy))
 }
 
 pub(crate) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {

@@ -9,9 +9,8 @@ mod plan;
 
 use askama::Template;
 use orana_api::Problem;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan};
-use orana_core::Revision;
+use orana_core::{PUBLIC_NAMESPACE, Revision};
 
 use self::plan::PlanReview;
 use crate::html::Html;
@@ -54,7 +53,11 @@ impl TargetTemplate<'_> {
     fn is_chosen(&self, id: &str) -> bool {
         let request = self.request;
         let other = request.namespaces.iter().find(|other| other.id != request.namespace);
-        request.text("to").or(other.map(|other| other.id.clone())).as_deref() == Some(id)
+        request
+            .namespace_in("to")
+            .or(other.map(|other| other.id.clone()))
+            .as_deref()
+            == Some(id)
     }
 }
 
@@ -119,7 +122,7 @@ async fn import(request: &PageRequest) -> PageResult {
     // These calls are not shown as commands, because they have the whole file.
     let mut import = ImportConfigs {
         namespace: request.namespace.clone(),
-        all_namespaces: request.namespace == DEFAULT_NAMESPACE,
+        all_namespaces: request.namespace == PUBLIC_NAMESPACE,
         archive: Some(archive.to_owned()),
         reason: request.text("reason"),
         ..ImportConfigs::default()
@@ -180,7 +183,7 @@ async fn clone(request: &PageRequest) -> PageResult {
         };
         review.show(request)
     };
-    let Some(to) = request.text("to") else {
+    let Some(to) = request.namespace_in("to") else {
         return ask_for_target(None);
     };
     let mut clone = CloneConfigs {

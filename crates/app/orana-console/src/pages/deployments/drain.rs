@@ -4,6 +4,7 @@
 use askama::Template;
 use orana_api::drains::{DrainPreview, DrainedService, PreviewDrain, StartDrain};
 use orana_api::{Problem, ProblemCode, message};
+use orana_core::NamespaceId;
 
 use super::drain_progress::badges;
 use crate::html::Html;
@@ -65,7 +66,7 @@ fn is_everywhere(request: &PageRequest) -> bool {
     request.value("scope") == "all"
 }
 
-fn namespace(request: &PageRequest) -> Option<String> {
+fn namespace(request: &PageRequest) -> Option<NamespaceId> {
     (!is_everywhere(request)).then(|| request.namespace.clone())
 }
 

@@ -3,6 +3,7 @@
 use askama::Template;
 use orana_api::drains::{Drain, DrainState, DrainStatus, MissingConsumer};
 use orana_api::site_drains::{FollowerDrain, FollowerDrainState};
+use orana_core::NamespaceId;
 
 use crate::html::Html;
 use crate::link::Link;
@@ -54,7 +55,7 @@ pub(super) fn origin(request: &PageRequest, drain: &Drain) -> Sentence {
     sentence.with("name", &drain.by).markup("time", ui::time(drain.at))
 }
 
-pub(super) fn badges(request: &PageRequest, namespaces: &[String]) -> Html {
+pub(super) fn badges(request: &PageRequest, namespaces: &[NamespaceId]) -> Html {
     Html::join(namespaces.iter().map(|id| request.namespace_badge(id)), " ")
 }
 

@@ -6,6 +6,7 @@ use orana_api::applications::GetAddress;
 use orana_api::drains::{Drain, EndDrain, GetDrain};
 use orana_api::site_drains::WHOLE_SITE;
 use orana_api::{Problem, message};
+use orana_core::NamespaceId;
 
 use super::drain_progress::{origin, scope};
 use crate::html::Html;
@@ -43,7 +44,7 @@ async fn find_drains(request: &PageRequest, addresses: &[String]) -> ApiResult<V
         let (host, namespace) = address.split_once('@').unwrap_or((address, &request.namespace));
         let query = GetAddress {
             host: host.to_owned(),
-            namespace: Some(namespace.to_owned()),
+            namespace: Some(NamespaceId::from_stored(namespace)),
             size: Some(1),
             ..GetAddress::default()
         };

@@ -11,7 +11,7 @@ use orana_api::clients::{
 };
 use orana_api::configs::ConfigName;
 use orana_api::diagnosis::NearMatch;
-use orana_core::{Address, Timestamp};
+use orana_core::{Address, NamespaceId, Timestamp};
 
 use self::recent_events::RecentEvent;
 use super::overview;
@@ -215,7 +215,7 @@ pub(super) fn near_match_page(near_match: &NearMatch) -> Link {
     match &near_match.service {
         Some(service) => Link::service(service),
         None => Link::config(&ConfigName {
-            namespace: near_match.namespace.to_string(),
+            namespace: near_match.namespace.clone(),
             group: near_match.group.clone(),
             data_id: near_match.name.clone(),
         }),
@@ -287,7 +287,7 @@ impl ClientTemplate<'_> {
         self.distinct(|client| client.sdk.clone())
     }
 
-    fn namespaces(&self) -> BTreeSet<&String> {
+    fn namespaces(&self) -> BTreeSet<&NamespaceId> {
         self.clients().flat_map(|client| &client.namespaces).collect()
     }
 
@@ -338,7 +338,7 @@ impl ClientTemplate<'_> {
             (_, Some(service), Some(address)) => Link::new("/instances").segment(service).segment(address),
             (_, Some(service), None) => Link::service(service),
             (UseKind::Listens, ..) => Link::config(&ConfigName {
-                namespace: row.namespace.to_string(),
+                namespace: row.namespace.clone(),
                 group: row.group.clone().unwrap_or_default(),
                 data_id: row.name.clone(),
             }),

@@ -3,7 +3,8 @@
 use askama::Template;
 use orana_api::namespaces::{ChangeNamespace, CreateNamespace, DeleteNamespace};
 use orana_api::overview::{GetOverview, OpenProblem};
-use orana_api::services::{DEFAULT_NAMESPACE, ListNamespaces, Namespace};
+use orana_api::services::{ListNamespaces, Namespace};
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 
 use super::overview::level_of;
 use crate::html::Html;
@@ -61,7 +62,7 @@ impl ListTemplate<'_> {
     }
 
     fn may_delete(&self, namespace: &Namespace) -> bool {
-        self.may_change() && namespace.id != DEFAULT_NAMESPACE && is_empty(namespace)
+        self.may_change() && namespace.id != PUBLIC_NAMESPACE && is_empty(namespace)
     }
 }
 
@@ -104,7 +105,7 @@ fn dialog(request: &PageRequest) -> Review {
 /// What the user has typed.
 fn entered(request: &PageRequest, id: &str) -> Namespace {
     Namespace {
-        id: id.to_owned(),
+        id: NamespaceId::from_stored(id),
         name: request.value("name").to_owned(),
         description: request.value("description").to_owned(),
         ..Namespace::default()
@@ -116,7 +117,7 @@ async fn create(request: &PageRequest) -> PageResult {
     let mut problem = None;
     if request.is_confirmed() {
         let creation = CreateNamespace {
-            id: shown.id.clone(),
+            id: shown.id.to_string(),
             name: shown.name.clone(),
             description: shown.description.clone(),
         };

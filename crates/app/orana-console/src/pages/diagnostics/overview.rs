@@ -9,6 +9,7 @@ use askama::Template;
 use orana_api::cluster::{ClusterHealth, GetClusterHealth, MemberState};
 use orana_api::monitor::{GetSeries, StatisticsSource};
 use orana_api::overview::{GetOverview, OpenProblem, OpenProblemKind, Overview};
+use orana_core::NamespaceId;
 
 use self::problems::{ProblemRow, keep_first_of_each_kind};
 use crate::html::Html;
@@ -179,7 +180,7 @@ pub(crate) async fn counts(request: &PageRequest) -> PageResult {
 }
 
 /// A problem without namespaces concerns all.
-fn count_problems(place: String, problems: &[OpenProblem], namespace: &str) -> Option<NavigationCount> {
+fn count_problems(place: String, problems: &[OpenProblem], namespace: &NamespaceId) -> Option<NavigationCount> {
     let concerns = |problem: &&OpenProblem| {
         problem.namespaces.is_empty() || problem.namespaces.iter().any(|other| other == namespace)
     };

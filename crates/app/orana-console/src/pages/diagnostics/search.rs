@@ -5,7 +5,7 @@ use orana_api::configs::ConfigName;
 use orana_api::overview::{Search, SearchHit, SearchHitKind as Kind};
 use orana_api::service_id::ServiceIdParts;
 use orana_api::services::ServiceState;
-use orana_core::Address;
+use orana_core::{Address, NamespaceId};
 
 use super::services;
 use crate::html::Html;
@@ -172,7 +172,7 @@ fn page_of(request: &PageRequest, hit: &SearchHit) -> Link {
         Kind::Method => Link::service(service).segment("methods").with("method", &hit.id),
         Kind::Instance => Link::new("/instances").segment(service).segment(&hit.id),
         Kind::Rule | Kind::Config => Link::config(&ConfigName {
-            namespace: namespace.to_owned(),
+            namespace: NamespaceId::from_stored(namespace),
             group: hit.group.clone().unwrap_or_default(),
             data_id: hit.data_id.clone().unwrap_or_default(),
         }),

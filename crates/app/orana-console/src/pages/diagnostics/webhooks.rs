@@ -2,7 +2,7 @@
 
 use askama::Template;
 use orana_api::webhooks::{AddWebhook, ListWebhooks, RemoveWebhook, TestWebhook, Webhook, WebhookFormat};
-use orana_core::Secret;
+use orana_core::{NamespaceId, Secret};
 
 use crate::html::Html;
 use crate::page::{Page, PageResponse, PageResult, Review, ReviewWidth};
@@ -82,7 +82,11 @@ async fn apply(request: &PageRequest, action: &str, name: String) -> ApiResult<(
                 url: request.value("url").into(),
                 secret: request.text("secret").map(Secret::from),
                 proxy: request.text("proxy").map(Secret::from),
-                namespaces: request.values("namespaces").into_iter().map(str::to_owned).collect(),
+                namespaces: request
+                    .values("namespaces")
+                    .into_iter()
+                    .map(NamespaceId::from_stored)
+                    .collect(),
                 changes: request.flag("changes"),
             };
             request.call_quietly(&creation).await.map(drop)

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::ServiceState;
 use orana_catalog::Records;
+use orana_core::NamespaceId;
 use orana_kernel::events::StoredEvent;
 use orana_state::{AccountId, Address};
 
@@ -87,7 +88,10 @@ impl ProblemAccounts {
             (Some(author), _) => Some(AccountId::new(author)),
             // A client chooses the subject of its problem, and must not be able to charge the owner of that name.
             (None, Some(client)) if problem.kind != OpenProblemKind::NoProvider => self.clients.get(client).copied(),
-            _ => self.of_subject(problem.namespaces.first().map_or("", String::as_str), &problem.subject),
+            _ => self.of_subject(
+                problem.namespaces.first().map_or("", NamespaceId::as_str),
+                &problem.subject,
+            ),
         }
     }
 }

@@ -11,7 +11,7 @@ use orana_api::problems::AffectedService;
 use orana_api::timeline::{MemberEvent, MemberEventKind};
 use orana_api::{Message, Side, message};
 use orana_catalog::{Service, ServiceId};
-use orana_core::Timestamp;
+use orana_core::{NamespaceId, Timestamp};
 use orana_state::Address;
 
 use super::ProblemSources;
@@ -83,7 +83,7 @@ impl<'s> Crashes<'s> {
         let Some(last) = crashes.clone().max_by_key(|entry| entry.at) else {
             return problem;
         };
-        problem.namespaces = vec![last.namespace.to_string()];
+        problem.namespaces = vec![last.namespace.clone()];
         problem.at = Some(last.at);
         problem.cause = Some(message!(
             FaultLastLost,
@@ -166,7 +166,7 @@ fn of_group(group: &[&OpenProblem], sources: &ProblemSources<'_>) -> (OpenProble
     let crashes = sources.crashes.iter().filter(|entry| {
         is_local_provider(entry)
             && is_crash(entry)
-            && first.namespaces.iter().any(|one| entry.namespace == *one)
+            && first.namespaces.contains(&entry.namespace)
             && period.contains(&Some(entry.at))
     });
     let crashes = Vec::from_iter(crashes);
@@ -212,7 +212,7 @@ pub(super) fn of_reconnects(sources: &ProblemSources<'_>) -> Vec<OpenProblem> {
     let problems = incidents.into_iter().filter_map(|((namespace, address), by_kind)| {
         let times = by_kind.into_values().max_by_key(BTreeSet::len)?;
         (times.len() >= MIN_RECONNECTS).then(|| OpenProblem {
-            namespaces: vec![namespace.to_owned()],
+            namespaces: vec![NamespaceId::from_stored(namespace)],
             count: Some(times.len()),
             at: times.first().copied(),
             ..OpenProblem::new(OpenProblemKind::ClientReconnecting, address)

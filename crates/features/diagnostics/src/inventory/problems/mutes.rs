@@ -7,11 +7,10 @@ use orana_access::Caller;
 use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::problems::{Mute, MuteProblem, RetireService, UnmuteProblem};
 use orana_api::service_id::ServiceIdParts;
-use orana_api::services::DEFAULT_NAMESPACE;
 use orana_api::{Written, message};
 use orana_catalog::{DEFAULT_GROUP, FeatureRecord, Records, ServiceId, application_directory};
 use orana_core::audit::{AuditEvent, AuditedProblem};
-use orana_core::{NamespaceId, Timestamp};
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE, Timestamp};
 use orana_deployments::proven_providers;
 use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::lookup::ServiceRef;
@@ -76,7 +75,7 @@ pub(super) fn find_mute(records: &Records, problem: &OpenProblem, now: Timestamp
 /// The service behind the ID in a problem, which need not exist anymore.
 pub(in crate::inventory) fn parse_service_id(id: &str) -> ServiceId {
     let parts = ServiceIdParts::of(id);
-    let namespace = NamespaceId::from_stored(parts.namespace.unwrap_or(DEFAULT_NAMESPACE));
+    let namespace = NamespaceId::from_stored(parts.namespace.unwrap_or(PUBLIC_NAMESPACE));
     let group = parts.group.unwrap_or(DEFAULT_GROUP);
     match parts.name.matches(':').count() {
         2 => ServiceId::new(&namespace, group, &format!("providers:{}", parts.name)),
@@ -154,8 +153,10 @@ impl Diagnostics {
         let namespace = parts
             .namespace
             .or(request.namespace.as_deref())
-            .unwrap_or(DEFAULT_NAMESPACE);
-        let report = self.problem_report(caller, Some(namespace.to_owned())).await?;
+            .unwrap_or(PUBLIC_NAMESPACE);
+        let report = self
+            .problem_report(caller, Some(NamespaceId::from_stored(namespace)))
+            .await?;
         let mut down = Vec::from_iter(report.separate.iter().chain(&report.muted));
         down.retain(|problem| {
             let own = ServiceIdParts::of(&problem.subject);

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_core::audit::{AuditEvent, MAX_LIST_ITEMS, RoutingChange, RoutingChangeKind};
 use orana_core::registry::tree;
-use orana_core::{Category, PUBLIC_NAMESPACE, ServiceUrl, percent};
+use orana_core::{Category, NamespaceId, PUBLIC_NAMESPACE, ServiceUrl, percent};
 
 use crate::path;
 use crate::records::history::legacy_mapping;
@@ -135,7 +135,7 @@ impl ChangeList {
             let is_protected = |change: &TreeChange| change.acl.is_some() || change.parent_acl.is_some();
             self.changes.push(RoutingChange {
                 kind,
-                namespace: writes.node.namespace.to_owned(),
+                namespace: NamespaceId::from_stored(writes.node.namespace),
                 path: writes.node.path.to_owned(),
                 interface: writes.node.interface.to_string(),
                 value: value.to_owned(),

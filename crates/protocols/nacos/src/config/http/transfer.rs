@@ -11,6 +11,7 @@ use base64::prelude::BASE64_STANDARD;
 use orana_api::transfers::{CloneConfigs, ConflictPolicy, ImportConfigs, TransferPlan, TransferStatus};
 use orana_api::{MessageCode, ProblemCode};
 use orana_catalog::{ConfigId, StoredVersion};
+use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
 use orana_member::wall_time;
 use orana_transport::{ApiError, shorten};
@@ -140,7 +141,7 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
         size: usize::MAX,
         ..requested_search(request)?
     };
-    let source = namespace(&search.tenant).to_owned();
+    let source = NamespaceId::from_stored(namespace(&search.tenant));
     let page = search.run(request.catalog(), &request.caller).await?;
     let configs = page.items.into_iter().map(|(id, stored)| to_archived(&id, stored));
     let files = to_files(configs.collect::<Result<_, _>>()?, form);
@@ -175,8 +176,8 @@ fn policy(request: &ConfigRequest) -> Result<ConflictPolicy, ConfigError> {
 async fn target_namespace(
     features: &Arc<dyn NacosFeatures>,
     request: &ConfigRequest,
-) -> Result<String, TransferRejection> {
-    let target = namespace(request.text(&["namespace", "tenant", "namespaceId"])).to_owned();
+) -> Result<NamespaceId, TransferRejection> {
+    let target = NamespaceId::from_stored(namespace(request.text(&["namespace", "tenant", "namespaceId"])));
     features.check_namespace(&request.caller, &target).await?;
     Ok(target)
 }
@@ -260,7 +261,7 @@ async fn clone_selected(
 fn to_clone_request(
     items: &[CloneItem],
     by_number: &HashMap<i64, ConfigId>,
-    to: String,
+    to: NamespaceId,
 ) -> Result<CloneConfigs, TransferRejection> {
     let mut source = None;
     let mut renames = BTreeMap::new();
@@ -281,7 +282,7 @@ fn to_clone_request(
     }
     let source = source.ok_or_else(|| TransferRejection::new(NOTHING_SELECTED, "no configuration is selected"))?;
     Ok(CloneConfigs {
-        namespace: source.to_string(),
+        namespace: source.clone(),
         configs: renames.keys().cloned().collect(),
         to,
         renames,

@@ -7,9 +7,9 @@ use futures_util::future::try_join_all;
 use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListConfigs};
 use orana_api::services::Namespace;
+use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 
 use super::plan::Inventory;
-use crate::args::namespace_args::PUBLIC;
 use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 use crate::failure::CommandError;
 use crate::migration::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
@@ -29,7 +29,7 @@ pub(super) struct ExportSurvey {
 
 /// The id as documents have it.
 fn document_namespace(id: &str) -> &str {
-    if id == PUBLIC { "" } else { id }
+    if id == PUBLIC_NAMESPACE { "" } else { id }
 }
 
 fn insert(inventory: &mut Inventory, documents: impl IntoIterator<Item = NacosDocument>) {
@@ -67,7 +67,7 @@ async fn list_configs(server: &ServerArgs, namespace: &str) -> Result<Vec<Config
     let mut configs = Vec::new();
     for page in 1_u32.. {
         let request = ListConfigs {
-            namespace: Some(namespace.to_owned()),
+            namespace: Some(NamespaceId::from_stored(namespace)),
             page: Some(page),
             size: Some(MAX_PAGE_SIZE),
             ..ListConfigs::default()
@@ -96,7 +96,11 @@ impl ExportSurvey {
         for namespace in namespaces {
             // A namespace that applications use without having created it has no name.
             let name = Some(&namespace.name).filter(|name| !name.is_empty());
-            let label = NacosDocument::namespace(&namespace.id, name.unwrap_or(&namespace.id), &namespace.description);
+            let label = NacosDocument::namespace(
+                &namespace.id,
+                name.map_or(namespace.id.as_str(), String::as_str),
+                &namespace.description,
+            );
             insert(&mut survey.own, label);
             let id = document_namespace(&namespace.id);
             read_namespace(&own, id, &mut survey.own).await?;

@@ -1,7 +1,7 @@
 //! Watches a service on the server by rereading the list of `orana instance list` whenever it may have changed.
 
 use orana_api::services::Service;
-use orana_core::{Category, ServiceUrl};
+use orana_core::{Category, NamespaceId, ServiceUrl};
 
 use super::revisions::RevisionStream;
 use super::{KnownInstances, ListingEvent, WatchCommand};
@@ -12,7 +12,7 @@ use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 
 impl WatchCommand {
-    pub(super) fn poll(&self, namespace: Option<&str>) -> Result<(), CommandError> {
+    pub(super) fn poll(&self, namespace: Option<&NamespaceId>) -> Result<(), CommandError> {
         let categories = [Category::Providers.name(), Category::Consumers.name()];
         let mut known = KnownInstances::default();
         let first = self.read(namespace)?;
@@ -49,11 +49,11 @@ impl WatchCommand {
     }
 
     /// The instances that clients get, by category.
-    fn read(&self, namespace: Option<&str>) -> Result<Vec<(&'static str, ServiceInstance)>, CommandError> {
+    fn read(&self, namespace: Option<&NamespaceId>) -> Result<Vec<(&'static str, ServiceInstance)>, CommandError> {
         let found = ServerServices::find(
             &self.about.listing.source.server,
             &self.about.service,
-            namespace.map(str::to_owned),
+            namespace.cloned(),
         )?;
         let mut entries = Vec::new();
         for service in &found.services {

@@ -4,6 +4,7 @@ use askama::Template;
 use orana_api::configs::ConfigName;
 use orana_api::services::Namespace;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState};
+use orana_core::NamespaceId;
 
 use super::plan::changed_lines;
 use crate::html::Html;
@@ -16,8 +17,9 @@ use crate::ui;
 #[template(path = "configs/transfer/comparison.html")]
 struct ComparisonTemplate<'a> {
     request: &'a PageRequest,
-    /// The id of the other namespace; empty if there is none.
-    with: String,
+    /// The other namespace. If there is none, this is the namespace of the page.
+    with: NamespaceId,
+    has_other: bool,
     configs: Vec<ComparedConfig>,
     /// Whether the page is about one configuration, and shows its difference.
     is_single: bool,
@@ -39,7 +41,7 @@ impl ComparisonTemplate<'_> {
 
     fn heading(&self) -> Html {
         let request = self.request;
-        if self.with.is_empty() {
+        if !self.has_other {
             return request.say("compare-title").html();
         }
         let heading = request.say("compare-heading");
@@ -50,7 +52,7 @@ impl ComparisonTemplate<'_> {
     fn headline(&self) -> Html {
         let count = |state| self.configs.iter().filter(|config| config.state == state).count();
         let request = self.request;
-        let sentence = if self.with.is_empty() {
+        let sentence = if !self.has_other {
             request.say("compare-no-other")
         } else if self.configs.is_empty() {
             request.say("compare-nothing")
@@ -78,7 +80,7 @@ impl ComparisonTemplate<'_> {
     }
 
     /// A namespace that has the configuration.
-    fn owner(&self, config: &ComparedConfig) -> &str {
+    fn owner(&self, config: &ComparedConfig) -> &NamespaceId {
         if config.state == ComparisonState::OnlySecond {
             &self.with
         } else {
@@ -100,7 +102,7 @@ impl ComparisonTemplate<'_> {
 
     fn page_of(&self, config: &ComparedConfig) -> Link {
         Link::config(&ConfigName {
-            namespace: self.owner(config).to_owned(),
+            namespace: self.owner(config).clone(),
             group: config.group.clone(),
             data_id: config.data_id.clone(),
         })
@@ -160,14 +162,16 @@ impl ComparisonTemplate<'_> {
 
 pub(super) async fn show(request: &PageRequest) -> PageResult {
     let first_other = others(request).first().map(|namespace| namespace.id.clone());
+    let other = request.namespace_in("with").or(first_other);
     let config = request.text("config");
     let mut template = ComparisonTemplate {
         request,
-        with: request.text("with").or(first_other).unwrap_or_default(),
+        has_other: other.is_some(),
+        with: other.unwrap_or_else(|| request.namespace.clone()),
         configs: Vec::new(),
         is_single: config.is_some(),
     };
-    if !template.with.is_empty() {
+    if template.has_other {
         let comparison = CompareNamespaces {
             namespace: request.namespace.clone(),
             with: template.with.clone(),

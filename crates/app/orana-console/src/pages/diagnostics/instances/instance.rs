@@ -163,7 +163,7 @@ async fn changes_of(request: &PageRequest, details: &InstanceDetails) -> Vec<Aud
     let query = ListAudit {
         q: Some(address.clone()),
         lines: Some(false),
-        namespace: Some(details.namespace.to_string()),
+        namespace: Some(details.namespace.clone()),
         size: Some(SHOWN_ENTRIES as u32),
         ..ListAudit::default()
     };

@@ -172,7 +172,7 @@ pub(crate) async fn read_traffic(request: &PageRequest, service: &Service) -> Ap
 pub(crate) async fn rules_card(request: &PageRequest, service: &Service, traffic: &ServiceTraffic) -> ApiResult<Html> {
     let query = ListRules {
         service: Some(service.id.clone()),
-        namespace: Some(service.namespace.to_string()),
+        namespace: Some(service.namespace.clone()),
         ..ListRules::default()
     };
     let list = request.call(&query).await?;

@@ -65,7 +65,7 @@ struct EventsTemplate<'a> {
 
 pub(super) async fn calls(request: &PageRequest, service: &Service) -> ApiResult<Html> {
     let series = GetSeries {
-        namespace: Some(service.namespace.to_string()),
+        namespace: Some(service.namespace.clone()),
         service: Some(service.name.clone()),
         ..GetSeries::default()
     };
@@ -74,7 +74,7 @@ pub(super) async fn calls(request: &PageRequest, service: &Service) -> ApiResult
     let mut tables = Vec::new();
     for (by, side) in [(Grouping::Method, None), (Grouping::Application, Some(Side::Consumer))] {
         let query = ListTop {
-            namespace: Some(service.namespace.to_string()),
+            namespace: Some(service.namespace.clone()),
             service: Some(service.name.clone()),
             by: Some(by),
             side,
@@ -136,13 +136,13 @@ pub(super) fn methods(request: &PageRequest, details: &ServiceDetails) -> Html {
 pub(super) async fn events(request: &PageRequest, service: &Service) -> ApiResult<Html> {
     let events = ListEvents {
         subject: Some(service.interface.clone()),
-        namespace: Some(service.namespace.to_string()),
+        namespace: Some(service.namespace.clone()),
         ..ListEvents::default()
     };
     let entries = request.call(&events).await?.entries;
     let edits = ListAudit {
         q: Some(service.interface.clone()),
-        namespace: Some(service.namespace.to_string()),
+        namespace: Some(service.namespace.clone()),
         // Each deployment rewrites the metadata of the interface.
         routine: Some(false),
         configs: Some(true),
