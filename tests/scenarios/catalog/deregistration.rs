@@ -1,6 +1,7 @@
 //! A client can always withdraw its own registration, and never that of another connection or protocol.
 
 use std::collections::BTreeMap;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
@@ -182,6 +183,39 @@ fn an_unresponsive_follower_does_not_make_a_deregistration_time_out() {
         cluster.members.resume(followers[0])?;
         ensure!(elapsed < SDK_TIMEOUT, "{elapsed:?}");
         ensure_names_drain(response)
+    });
+}
+
+#[tier(quick)]
+fn a_deregistration_that_depends_on_a_late_member_fails_and_removes_nothing() {
+    run_scenario("deregister-late", 0, |scenario| {
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let (followers, leader) = cluster.members.roles()?;
+        let [member, late] = [leader, followers[0]].map(|number| cluster.ports[number]);
+        let connection = connect(late, "10.0.0.1")?;
+        send_persistent(&connection, RegisterInstance, 1)?;
+        send(&connection, RegisterInstance, 1)?;
+        send(&connection, DeregisterInstance, 1)?;
+        let batch = connect(late, "10.0.0.2")?;
+        send_batch(&batch, &[2, 3])?;
+        wait_for_ports(member, &[1, 2, 3])?;
+
+        // Only the paused member knows that the first request is a repetition, and that the batch has a connection.
+        let repeating = connect(member, "10.0.0.1")?;
+        let reconnected = connect(member, "10.0.0.2")?;
+        cluster.members.pause(followers[0])?;
+        let responses = thread::scope(|scope| {
+            let repeated = scope.spawn(|| send(&repeating, DeregisterInstance, 1));
+            [send_batch(&reconnected, &[2]), repeated.join().unwrap()]
+        });
+        cluster.members.resume(followers[0])?;
+        for response in responses {
+            ensure!(format!("{response:?}").contains("send it again"), "{response:?}");
+        }
+        eventually(TIMEOUT, || send(&repeating, DeregisterInstance, 1))?;
+        drop(batch);
+        eventually(TIMEOUT, || send_batch(&reconnected, &[2]))?;
+        wait_for_ports(member, &[1, 2])
     });
 }
 

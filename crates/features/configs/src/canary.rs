@@ -324,7 +324,7 @@ impl Configs {
     }
 
     pub(crate) async fn describe_listeners(&self, caller: &Caller, config: &Config) -> Vec<ConfigListener> {
-        let listeners = self.kernel.listeners_of(config).await;
+        let listeners = self.kernel.listeners(&[config]).await.by_config.remove(0);
         describe_each(config, listeners, sees_config_secrets(caller, &config.id))
     }
 

@@ -166,6 +166,9 @@ impl Configs {
         let mut listeners = listeners::StageableListeners::default();
         if matches!(transition, Transition::Resume | Transition::Advance) {
             listeners = self.stageable_listeners(&view, &open).await;
+            if let Some(late_member) = listeners.late_member.take() {
+                return Err(late_member.into());
+            }
         }
         let planned = PlannedTransition::new(&view, open, transition, &listeners, request.reason.as_deref())?;
         let revision = self.kernel.commit_configs(caller, planned.note, planned.plan).await?;

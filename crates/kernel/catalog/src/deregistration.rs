@@ -196,12 +196,17 @@ impl Catalog {
             DeregistrationTarget::At { address, .. } if !holders.is_empty() && !request.has_own(holders) => {
                 request.withdrawal_id(address).find_in_cluster(&self.member).await
             }
-            _ => None,
+            _ => Ok(None),
         };
-        let (chosen, otherwise) = match decision::decide(&request.requester, holders, earlier) {
+        let known = earlier.as_ref().ok().copied().flatten();
+        let (chosen, otherwise) = match decision::decide(&request.requester, holders, known) {
             Ok(chosen) => (chosen, DeregistrationOutcome::NotRegistered),
             Err(not_owner) => (Vec::new(), DeregistrationOutcome::Rejected(not_owner)),
         };
+        // A persistent instance must not be removed for a request that may only repeat the withdrawal of a lease.
+        if !chosen.is_empty() {
+            earlier?;
+        }
         let keys = if chosen.is_empty() {
             self.keys_at_minority(caller, request, holders)?
         } else {

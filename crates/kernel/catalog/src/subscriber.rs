@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use orana_access::ProtocolKind;
 use orana_core::registry::tree;
 use orana_core::{Revision, ServiceSelector};
+use orana_member::MemberError;
 use orana_member::peer::CallError;
 use orana_member::{MemberAnswer, MemberQuery};
 use orana_state::{ClientProtocol, LeaseId, ServiceDirectory};
@@ -267,6 +268,16 @@ fn protocols_of(protocol: Option<ClientProtocol>) -> &'static [ProtocolKind] {
     }
 }
 
+/// The listeners of several configs, at the members that have answered.
+pub struct Listeners {
+    /// The listeners of each config, in the order of the request.
+    pub by_config: Vec<Vec<ConfigListener>>,
+    /// The peer addresses of the members that did not answer.
+    pub silent_members: Vec<String>,
+    /// An error if a silent member still has its clients. Check it before you decide anything from the listeners.
+    pub none_late: Result<(), MemberError>,
+}
+
 impl Catalog {
     /// Lets a protocol adapter name its subscribers and listeners, as long as it exists.
     pub fn add_source(&self, source: Weak<dyn SubscriberSource>) {
@@ -311,22 +322,11 @@ impl Catalog {
         }
     }
 
-    /// A config's listeners on all members that respond.
-    pub async fn config_listeners(&self, config: &ConfigId) -> Vec<ConfigListener> {
-        let (listeners, _) = self.ask_for_listeners(config).await;
-        listeners
-    }
-
-    /// [`Catalog::config_listeners`], and the addresses of the members that did not answer.
-    pub async fn ask_for_listeners(&self, config: &ConfigId) -> (Vec<ConfigListener>, Vec<String>) {
-        let (mut by_config, silent) = self.ask_for_listeners_of(std::slice::from_ref(config)).await;
-        (by_config.pop().unwrap_or_default(), silent)
-    }
-
-    /// [`Catalog::ask_for_listeners`] for each of several configurations, with one request to each member.
-    pub async fn ask_for_listeners_of(&self, configs: &[ConfigId]) -> (Vec<Vec<ConfigListener>>, Vec<String>) {
+    /// The listeners of several configs, with one request to each member.
+    pub async fn listeners(&self, configs: &[ConfigId]) -> Listeners {
         let answers = self.member.ask(&ListenersQuery(configs.to_vec())).await;
-        let silent = answers.silent_addresses();
+        let silent_members = answers.silent_addresses();
+        let none_late = answers.check_none_late();
         let mut by_config = vec![Vec::new(); configs.len()];
         for response in answers.partial() {
             for (listeners, of_member) in by_config.iter_mut().zip(response) {
@@ -336,7 +336,11 @@ impl Catalog {
         for listeners in &mut by_config {
             listeners.sort_by_key(|listener| (listener.protocol, listener.address));
         }
-        (by_config, silent)
+        Listeners {
+            by_config,
+            silent_members,
+            none_late,
+        }
     }
 
     fn sources(&self) -> Vec<Arc<dyn SubscriberSource>> {

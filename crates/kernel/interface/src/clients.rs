@@ -1,19 +1,11 @@
 //! Asks all members for the clients that subscribe to services and listen to configs.
 
 use orana_access::ProtocolKind;
-use orana_catalog::{ClientScope, Config, ConfigListener, Exception, MemberClients, Service, SubscriberReport};
+use orana_catalog::{ClientScope, Config, Exception, Listeners, MemberClients, Service, SubscriberReport};
 use orana_core::Revision;
 use orana_state::ServiceDirectory;
 
 use crate::kernel::Kernel;
-
-/// The listeners of several configs.
-pub struct Listeners {
-    /// The listeners of each config, in the order of the request.
-    pub by_config: Vec<Vec<ConfigListener>>,
-    /// The members that did not answer, so that their listeners are missing.
-    pub silent_members: Vec<String>,
-}
 
 impl Kernel {
     /// The subscribers of the directories of these services, which come from a caller's view. `by_directory` has one list
@@ -47,16 +39,7 @@ impl Kernel {
     /// The listeners of configs that were read through a caller's view.
     pub async fn listeners(&self, configs: &[&Config]) -> Listeners {
         let ids = Vec::from_iter(configs.iter().map(|config| config.id.clone()));
-        let (by_config, silent_members) = self.catalog.ask_for_listeners_of(&ids).await;
-        Listeners {
-            by_config,
-            silent_members,
-        }
-    }
-
-    /// The listeners of one config at the members that answer.
-    pub async fn listeners_of(&self, config: &Config) -> Vec<ConfigListener> {
-        self.catalog.config_listeners(&config.id).await
+        self.catalog.listeners(&ids).await
     }
 
     /// What each member reports about its clients, starting with this member.

@@ -35,7 +35,6 @@ pub mod search_words;
 mod system;
 
 pub use blocking::{Blocking, wait_for_turn};
-pub use clients::Listeners;
 pub use instances::Leases;
 pub use kernel::{Kernel, KernelSettings, record_change};
 pub use members::Members;

@@ -87,6 +87,9 @@ pub enum MemberError {
     /// The request may have waited while the process was paused. The command had no effect.
     #[error("write rejected: this member was paused, so the request may be outdated; send it again")]
     RecentlyPaused,
+    /// The request depends on the clients of a member that is connected, but has not answered in time. It had no effect.
+    #[error("the member `{0}` has not answered in time, and this request depends on its clients; send it again")]
+    LateMember(String),
     /// The member was removed from its cluster. The command had no effect.
     #[error("{0}")]
     Removed(HandshakeRejection),

@@ -9,6 +9,8 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use anyhow::{Result, ensure};
+use orana_api::configs::{ConfigName, GetConfig};
+use orana_api::rollouts::StartRollout;
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::nacos_connection::NacosConnection;
 use orana_tests::clients::protocol_clients::ProtocolClients;
@@ -135,6 +137,28 @@ impl Shop {
     fn set_outage(&self, is_down: bool) -> Result<()> {
         Ok(self.applications.iter().try_for_each(|one| one.outage.send(is_down))?)
     }
+}
+
+#[tier(quick)]
+fn a_rollout_does_not_start_while_the_member_with_its_listeners_is_late() {
+    run_scenario("rollout-late-member", 0, |scenario| {
+        let mut shop = Shop::start(scenario, 3, 200, &[])?;
+        let (followers, leader) = shop.cluster.members.roles()?;
+        let api = ProtocolClients::new(shop.cluster.ports[leader])?;
+        let config = ConfigName::new("public", "DEFAULT_GROUP", "order.yaml");
+        let stored = api.operate(&GetConfig { config: config.clone() })?;
+        let request = StartRollout {
+            config,
+            if_match: Some(stored.etag),
+            content: BAD.into(),
+            ..StartRollout::default()
+        };
+        shop.cluster.members.pause(followers[0])?;
+        let response = api.operate(&request);
+        shop.cluster.members.resume(followers[0])?;
+        ensure!(format!("{response:?}").contains("send it again"), "{response:?}");
+        ensure_has(&shop.cli.command("config get order.yaml")?, &[GOOD])
+    });
 }
 
 #[tier(basic)]

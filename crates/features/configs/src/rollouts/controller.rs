@@ -120,7 +120,9 @@ impl Configs {
             let audience = open.config.staged().map(|(_, audience)| audience);
             self.run_checks(&view, &mut open.record, audience, &listeners).await;
             let now = wall_time();
+            let is_stop = |transition: &Transition| !matches!(transition, Transition::Advance | Transition::Complete);
             decide(&open.record.rollout, now - quorum_since.elapsed(), now)
+                .filter(|transition| listeners.late_member.is_none() || is_stop(transition))
         };
         // The checks make the record grow, so its author pays for them. Otherwise, replacing the record would earn room.
         let Some(transition) = transition else {

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use orana_access::resources::application_path;
 use orana_api::rollouts::WatchedInstance;
 use orana_catalog::{Audience, Config, ConfigId, ConfigListener, Instance, View};
+use orana_member::MemberError;
 use orana_state::{AccountId, ClientProtocol, ServiceDirectory};
 
 use super::record::OpenRollout;
@@ -38,6 +39,8 @@ pub(super) struct StageableListeners {
     pub(super) hosts: BTreeSet<String>,
     /// The number of listeners that get the change last and unchecked.
     pub(super) unstageable: usize,
+    /// Set if the listeners of a late member are missing. The rollout can then stop, but not go on.
+    pub(super) late_member: Option<MemberError>,
 }
 
 /// An owner excludes the other readers from the checks. An account that is free to pick its application's name could name
@@ -181,8 +184,11 @@ impl StageableListeners {
 
 impl Configs {
     pub(super) async fn stageable_listeners(&self, view: &View, open: &OpenRollout) -> StageableListeners {
-        let all = self.kernel.listeners_of(&open.config).await;
-        StageableListeners::new(view, &open.config, open.record.owner.as_deref(), &all)
+        let found = self.kernel.listeners(&[&open.config]).await;
+        StageableListeners {
+            late_member: found.none_late.err(),
+            ..StageableListeners::new(view, &open.config, open.record.owner.as_deref(), &found.by_config[0])
+        }
     }
 }
 

@@ -218,7 +218,10 @@ impl Configs {
         let write = planned.writes[0].clone();
         let dry_run = ChangeOptions::new(true, None, None);
         let mut change = self.publish(view.clone(), caller, planned, &dry_run).await?;
-        let all = self.kernel.listeners_of(&config).await;
+        let mut found = self.kernel.listeners(&[&config]).await;
+        // The listeners of a late member would count as absent, and without any the content is published to everyone.
+        found.none_late?;
+        let all = found.by_config.remove(0);
         let readers = StageableListeners::new(&view, &config, None, &all);
         // The author may be allowed to change the config without seeing its application.
         let owner = readers.find_owner(&*self.kernel.unrestricted_view(Exception::RolloutOwner).await?, &id);

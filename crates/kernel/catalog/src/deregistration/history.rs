@@ -9,7 +9,7 @@ use std::time::Duration;
 use orana_core::{Address, Timestamp};
 use orana_member::panic_policy::Mutex;
 use orana_member::peer::CallError;
-use orana_member::{MemberHandle, MemberQuery, wall_time};
+use orana_member::{MemberError, MemberHandle, MemberQuery, wall_time};
 use orana_state::ClientFingerprint;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
@@ -60,10 +60,17 @@ impl WithdrawalId {
         ]))
     }
 
-    /// Searches the histories of all members. A silent member proves no withdrawal, so the request is then rejected and
-    /// the instance of the other client stays.
-    pub(super) async fn find_in_cluster(self, member: &MemberHandle) -> Option<Withdrawn> {
-        member.ask(&self).await.partial().flatten().max()
+    /// Searches the histories of all members.
+    ///
+    /// # Errors
+    /// If only a late member could know of a withdrawal.
+    pub(super) async fn find_in_cluster(self, member: &MemberHandle) -> Result<Option<Withdrawn>, MemberError> {
+        let answers = member.ask(&self).await;
+        let none_late = answers.check_none_late();
+        match answers.partial().flatten().max() {
+            Some(withdrawn) => Ok(Some(withdrawn)),
+            None => none_late.map(|()| None),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{CALL_TIMEOUT, ClusterMember, method};
+use crate::MemberError;
 use crate::peer::{CallError, ConnectionPurpose, MemberId, PeerError};
 use crate::runtime::blocking::spawn_blocking;
 
@@ -94,6 +95,17 @@ impl<A> Answers<A> {
     /// The answers that have arrived. Use this only if the data of a silent member is not needed.
     pub fn partial(self) -> impl Iterator<Item = A> {
         self.received.into_iter().map(|answer| answer.value)
+    }
+
+    /// Checks that no member is late. A member that is down or isolated has lost its clients, but a late one has not.
+    ///
+    /// # Errors
+    /// [`MemberError::LateMember`], which tells the client to try again.
+    pub fn check_none_late(&self) -> Result<(), MemberError> {
+        match self.silent.iter().find(|member| member.is_late) {
+            Some(member) => Err(MemberError::LateMember(member.address.clone())),
+            None => Ok(()),
+        }
     }
 
     /// The peer addresses of the silent members.
@@ -218,6 +230,8 @@ mod tests {
         let silent = Vec::from_iter(answers.silent.iter().map(|one| (&*one.address, one.is_late)));
         assert_eq!(silent, [("late", true), ("down", false), ("garbled", false)]);
         assert_eq!(answers.received[0].address, "empty");
+        let late = answers.check_none_late();
+        assert!(matches!(late, Err(MemberError::LateMember(address)) if address == "late"));
         assert_eq!(answers.complete(), None);
     }
 }

@@ -181,7 +181,7 @@ async fn deregister(context: &RequestContext<'_>, service: &ServiceId, instance:
     let earlier = naming
         .earlier_connections(caller, service, instance, client, current)
         .await?;
-    let abandoned = abandoned_leases(context, service, earlier).await;
+    let abandoned = abandoned_leases(context, service, earlier).await?;
     let leases = current.into_iter().chain(abandoned).collect();
     let requester = Requester::NacosConnection { client, leases };
     naming.deregister(caller, service, instance, requester).await
@@ -203,7 +203,7 @@ async fn replace_abandoned_batches(
     let remaining = names_of(lease);
     let mut candidates: BTreeSet<LeaseId> = other_leases.iter().copied().collect();
     candidates.retain(|other| !names_of(*other).is_subset(&remaining));
-    for abandoned in abandoned_leases(context, service, candidates).await {
+    for abandoned in abandoned_leases(context, service, candidates).await? {
         naming
             .publish(&context.caller, service, &[], abandoned, EarlierWrites::Unknown)
             .await?;

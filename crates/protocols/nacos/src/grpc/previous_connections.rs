@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::Role;
-use orana_catalog::{Author, ServiceId};
-use orana_member::MemberQuery;
+use orana_catalog::{Author, CatalogError, ServiceId};
+use orana_member::{MemberError, MemberQuery};
 use orana_member::panic_policy::Mutex;
 use orana_state::{LeaseId, RegistrationKey, State};
 use serde::{Deserialize, Serialize};
@@ -83,7 +83,7 @@ pub(super) async fn remove_repeated_registrations(adapter: &NacosGrpcAdapter) {
     loop {
         adapter.previous.has_pending.notified().await;
         let mut leases = std::mem::take(&mut *adapter.previous.pending.lock());
-        if let Some(open) = open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await {
+        if let Ok(open) = open_connections(adapter, &leases, QueryAction::Report, REVIEW_TIMEOUT).await {
             for connection in open {
                 leases.remove(&connection.lease);
             }
@@ -111,23 +111,26 @@ async fn remove_repeated(adapter: &NacosGrpcAdapter, leases: &BTreeSet<LeaseId>)
 /// Such a lease has the sender's fingerprint and no live connection. A load balancer can keep a connection open after
 /// its client has left, so an open connection is probed, and is closed if it does not respond. If its client was only
 /// paused, that client reconnects and registers again.
+///
+/// # Errors
+/// If a late member may have one of the connections.
 pub(super) async fn abandoned_leases(
     context: &RequestContext<'_>,
     service: &ServiceId,
     mut leases: BTreeSet<LeaseId>,
-) -> BTreeSet<LeaseId> {
+) -> Result<BTreeSet<LeaseId>, CatalogError> {
     // Any client can claim a fingerprint, so read access must not be enough to close a connection.
     let caller = &context.caller;
     let directory = service.directory();
     if caller.role() < Some(Role::Client) || !caller.may_write(&directory.namespace, &directory.path) {
-        return BTreeSet::new();
+        return Ok(BTreeSet::new());
     }
     let adapter = context.adapter;
     let current = context.connection.lease();
     let client = context.connection.fingerprint();
     leases.retain(|lease| Some(*lease) != current && was_granted_to(&adapter.member, *lease, client));
     if leases.is_empty() {
-        return leases;
+        return Ok(leases);
     }
     let mut open = open_connections(adapter, &leases, QueryAction::Probe, QUERY_TIMEOUT).await;
     let probed_at = Instant::now();
@@ -138,31 +141,31 @@ pub(super) async fn abandoned_leases(
         sleep_until(probed_at + delay).await;
         open = open_connections(adapter, &leases, QueryAction::CloseUnresponsive, QUERY_TIMEOUT).await;
     }
-    // Without proof that a connection is gone, its registrations stay.
-    let Some(open) = open else {
-        return BTreeSet::new();
-    };
-    for connection in open {
+    for connection in open? {
         leases.remove(&connection.lease);
     }
-    leases
+    Ok(leases)
 }
 
-/// Asks all members. `None` if a member is late, because it may have any of the connections. A member that is down or
+/// Asks all members. Fails if a member is late, unless the others have all of the connections. A member that is down or
 /// isolated has shed its connections, so they count as closed.
 async fn open_connections(
     adapter: &NacosGrpcAdapter,
     leases: &BTreeSet<LeaseId>,
     action: QueryAction,
     timeout: Duration,
-) -> Option<Vec<OpenConnection>> {
+) -> Result<Vec<OpenConnection>, MemberError> {
     let query = ConnectionQuery {
         leases: leases.clone(),
         action,
     };
     let answers = adapter.member.ask_within(&query, timeout).await;
-    let is_known = !answers.silent.iter().any(|member| member.is_late);
-    is_known.then(|| answers.partial().flatten().collect())
+    let none_late = answers.check_none_late();
+    let open = Vec::from_iter(answers.partial().flatten());
+    if open.len() < leases.len() {
+        none_late?;
+    }
+    Ok(open)
 }
 
 /// The registrations of a lease that another connection has registered later.

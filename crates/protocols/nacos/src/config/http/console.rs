@@ -34,9 +34,9 @@ pub(super) async fn listeners(request: ConfigRequest) -> Response {
 /// latest change.
 pub(super) async fn listener_checksums(request: &ConfigRequest) -> Result<BTreeMap<String, String>, ConfigError> {
     let config = request.config()?;
-    let listeners = request.catalog().config_listeners(&config.id).await;
+    let found = request.catalog().listeners(std::slice::from_ref(&config.id)).await;
     let mut checksums = BTreeMap::<String, String>::new();
-    for listener in listeners {
+    for listener in found.by_config.into_iter().flatten() {
         let client = listener.client.unwrap_or_else(|| ConfigClient {
             address: listener.address.ip().to_canonical().to_string(),
             ..ConfigClient::default()
