@@ -170,7 +170,8 @@ impl Configs {
         let name = record_name(&records, id, &author_of(caller));
         if records.entry::<DraftRecord>(&[&name]).is_some() {
             let deletion = CommandAction::WriteRecord(DraftRecord::delete(&[&name]));
-            self.kernel.commit_unaudited(caller, deletion).await??;
+            // The state rejects the deletion only if another request was faster.
+            let _ = self.kernel.commit_unaudited(caller, deletion).await?;
         }
         Ok(())
     }

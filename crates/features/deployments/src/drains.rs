@@ -54,7 +54,7 @@ pub use forecast::proven_providers;
 pub(crate) use process_exit::Deregistrations;
 pub(crate) use progress::DrainObservations;
 pub(crate) use record::DrainRecord;
-pub use record::{count_drains_in, visible_drains};
+pub use record::visible_drains;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 

@@ -28,7 +28,7 @@ use orana_sites::Sites;
 use orana_traffic::Traffic;
 
 pub(crate) use drains::{Deregistrations, DrainObservations};
-pub use drains::{count_drains_in, proven_providers, visible_drains};
+pub use drains::{proven_providers, visible_drains};
 pub use overrides::OverriddenInstance;
 
 /// How long consumers need to use a list that they have received.

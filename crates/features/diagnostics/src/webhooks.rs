@@ -238,7 +238,8 @@ impl Diagnostics {
         let write = history.value.with(delivery.clone()).put(&[&name]);
         // The result of the test counts even if the leader has just written the history.
         let write = CommandAction::WriteRecord(write.expecting(history.changed));
-        if let Err(error) = self.kernel.commit_unaudited(caller, write).await {
+        let written = self.kernel.commit_unaudited(caller, write).await;
+        if let Err(error) = written.and_then(|outcome| Ok(outcome?)) {
             tracing::debug!(webhook = name, %error, "cannot record a test message");
         }
         match &delivery.error {

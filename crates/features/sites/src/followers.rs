@@ -109,12 +109,12 @@ impl Sites {
         }
     }
 
-    /// The state rejects only the removal of a record that is gone.
     async fn write_follower(&self, caller: &Caller, write: RecordWrite) -> ApiResult<()> {
-        // These writes have no condition, so the state does not reject them.
-        self.kernel
+        // The state rejects only the removal of a record that is gone, which a repeated request causes.
+        let _ = self
+            .kernel
             .commit_unaudited(caller, CommandAction::WriteRecord(write))
-            .await??;
+            .await?;
         Ok(())
     }
 

@@ -65,7 +65,7 @@ pub use subscriber::clients::{
     SubscriptionEntry, SubscriptionTarget,
 };
 pub use subscriber::{
-    ClientLabel, ClientSubscriptions, ConfigListener, ListProgress, ListRead, ListReads, Listeners, Subscriber, SubscriberIndex,
-    SubscriberReport, SubscriberSource,
+    ClientLabel, ClientSubscriptions, ConfigListener, ListProgress, ListRead, ListReads, Listeners, Subscriber,
+    SubscriberIndex, SubscriberReport, SubscriberSource,
 };
 pub use view::{Exception, FeatureRecord, Records, UnrestrictedView, View, configs_of};

@@ -5,6 +5,8 @@ use orana_api::service_id::ServiceIdParts;
 use orana_api::{message, services as api};
 use orana_catalog::{CatalogError, Namespace, NamespaceLabel, View};
 use orana_core::NamespaceId;
+use orana_state::Area;
+use orana_state::drain::DrainName;
 use orana_transport::{ApiError, ApiResult, shorten};
 
 use crate::kernel::Kernel;
@@ -138,6 +140,15 @@ impl Kernel {
             }
         }
         Ok(())
+    }
+
+    /// The number of drains that are limited to a namespace, including those that the caller may not see. They would hide
+    /// instances in a later namespace with the same ID.
+    pub fn drains_in(&self, namespace: &NamespaceId) -> usize {
+        self.catalog.member().read(|state| {
+            let names = state.record_names(Area::Drains, &[]).map(DrainName::parse);
+            names.filter(|name| name.namespace == Some(namespace)).count()
+        })
     }
 
     /// Creates a namespace.

@@ -11,6 +11,7 @@ use orana_api::Message;
 use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 use orana_api::rules::ConsumerName;
+use orana_api::services::DEFAULT_GROUP;
 use orana_api::site_policies::GetServiceSites;
 use orana_core::registry::empty_parameter_note;
 use orana_core::{NamespaceId, ServiceKey};
@@ -56,7 +57,7 @@ impl ExplainCommand {
         let Some(method) = &self.method else {
             return self.explain_name();
         };
-        if self.source.other_products().is_none() && self.consumer.is_known_to_server() {
+        if self.source.other_products().is_none() && self.consumer.is_known_to_server() && !self.has_own_rule_root()? {
             return self.ask_server(method);
         }
         let source = ConsumerSource::open(&self.source, &mut self.consumer)?;
@@ -84,6 +85,14 @@ impl ExplainCommand {
             application.close().await;
             self.report(explanation, hint).and(all_answered)
         })
+    }
+
+    /// Whether the service is in a ZooKeeper registry group. Such a group keeps its rules below its own root, where the
+    /// server does not look for them.
+    fn has_own_rule_root(&self) -> Result<bool, CommandError> {
+        let name = &self.consumer.name;
+        let is_in_group = name.registry_group.as_ref().is_some_and(|group| group != DEFAULT_GROUP);
+        Ok(is_in_group && self.source.namespace_of(name)?.is_public())
     }
 
     fn ask_server(&self, method: &str) -> Result<(), CommandError> {

@@ -44,7 +44,7 @@ pub(crate) struct ConsumerArgs {
     /// Calling application, as NAME or NAME@HOST [default: orana-cli; for `explain`, a registered consumer]
     #[arg(long, value_name = "NAME")]
     application: Option<String>,
-    /// Address of the calling host [default: the local address used to reach the registry]
+    /// Address of the calling host [default: the local address used to reach the registry; for `explain`, that of a registered consumer]
     #[arg(long, value_name = "ADDRESS")]
     host: Option<String>,
     /// Consumer parameter, such as region=hangzhou; can be repeated

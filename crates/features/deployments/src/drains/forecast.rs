@@ -93,10 +93,7 @@ impl DrainForecast {
             }
         }
         let drained = view.forecast(changes, answering, &directories);
-        drained
-            .services()
-            .map(|one| (one.id.clone(), Arc::clone(one)))
-            .collect()
+        drained.into_iter().map(|one| (one.id.clone(), one)).collect()
     }
 
     /// Whether the drain hides this provider of the service.

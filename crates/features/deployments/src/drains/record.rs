@@ -268,14 +268,6 @@ pub fn visible_drains(records: &Records, namespace: Option<&NamespaceId>) -> (Ve
     (wanted.map(DrainRecord::describe).collect(), corrupt)
 }
 
-/// The number of drains that are limited to one namespace.
-pub fn count_drains_in(records: &Records, namespace: &NamespaceId) -> usize {
-    let names = records
-        .entries::<DrainRecord>()
-        .map(|record| DrainName::parse(record.name));
-    names.filter(|name| name.namespace == Some(namespace)).count()
-}
-
 #[cfg(test)]
 mod tests {
     use orana_access::AccessScopes;

@@ -16,7 +16,6 @@ use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::services::{self as api, ListNamespaces, NamespaceList};
 use orana_catalog::{Namespace, NamespaceLabel, Service, View};
 use orana_core::NamespaceId;
-use orana_deployments::count_drains_in;
 use orana_kernel::Blocking;
 use orana_kernel::namespaces::{check_label, meant_by, unknown_namespace, visible_namespaces};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
@@ -145,8 +144,7 @@ impl Diagnostics {
                 configs = namespace.configs
             )));
         }
-        // They would hide instances in a later namespace with this id.
-        let drains = count_drains_in(&self.kernel.records(caller), &namespace.id);
+        let drains = self.kernel.drains_in(&namespace.id);
         if drains > 0 {
             return Err(ApiError::conflict(message!(
                 NamespaceHasDrains,

@@ -237,8 +237,11 @@ impl Traffic {
         let mut explanation = explanation.map_err(ApiError::internal)?;
         explanation.notes.extend(notes);
         if !service.mapped_providers.is_empty() {
-            let note = "some providers registered only their application, so their interface parameters are unknown";
-            explanation.notes.push(note.to_owned());
+            explanation.notes.push(format!(
+                "some providers registered only their application, so their interface parameters are unknown; to include \
+                 them, run `orana explain` with `--registry 'nacos://HOST:8848?namespace={}'`",
+                service.id.namespace
+            ));
         }
         let call = ExplainedCall {
             consumer: consumer.name,

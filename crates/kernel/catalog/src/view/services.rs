@@ -91,13 +91,13 @@ impl View {
     }
 
     /// What the services in `directories` would be after `changes`, if only the sites in `answering` kept their copies.
-    /// Nothing is written.
+    /// Nothing is written. The result has the services that the caller sees now, even if the changes would hide them.
     pub fn forecast(
         &self,
         changes: Vec<AuditedChange>,
         answering: &BTreeSet<String>,
         directories: &BTreeSet<ServiceDirectory>,
-    ) -> View {
+    ) -> Vec<Arc<Service>> {
         let mut state = self.state().clone();
         let mut silent = LinkRecord::names_with_lease(&state);
         silent.retain(|site| !answering.contains(site));
@@ -107,8 +107,8 @@ impl View {
             // The only command that can be rejected here is revoking a lease that has already ended.
             state.apply_command(&Command::of_server(action), &mut Vec::new());
         }
-        let mut view = View::of_directories(state, directories);
-        view.records.reader.clone_from(&self.records.reader);
-        view
+        let is_visible_now = |later: &&Arc<Service>| self.named(later.id.interface()).any(|now| now.id == later.id);
+        let changed = View::of_directories(state, directories);
+        changed.services().filter(is_visible_now).cloned().collect()
     }
 }

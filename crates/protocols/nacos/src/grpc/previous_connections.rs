@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use orana_access::Role;
 use orana_catalog::{Author, CatalogError, ServiceId};
-use orana_member::{MemberError, MemberQuery};
 use orana_member::panic_policy::Mutex;
+use orana_member::{MemberError, MemberQuery};
 use orana_state::{LeaseId, RegistrationKey, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
