@@ -5,7 +5,7 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_api::changes::{ApplyRuleTemplate, ChangeDetails, ChangeResult, GetChange, RuleTemplateKind, UndoChange};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{ConfigId, Service, ServiceKind, View};
+use orana_catalog::{Service, ServiceKind, View};
 use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_kernel::Blocking;
@@ -135,7 +135,7 @@ impl RuleTemplateScope {
         let plan = plan_rule_template(request, &services, &book.texts(&self.namespace))?;
         let mut writes = Vec::new();
         for (key, text) in plan.texts {
-            let present = book.config(&ConfigId::of_rule(&self.namespace, &key)?)?;
+            let present = book.config(&self.namespace, &key)?;
             // The plan has edited a view of the rule, which is only exact for UTF-8.
             editable_text(&present.id, present.version())?;
             let after = (!text.is_empty()).then(|| next_version(present.version(), text.into()));

@@ -14,7 +14,7 @@ use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
-use orana_transport::ApiResult;
+use orana_transport::{ApiError, ApiResult};
 
 use super::clause_origins::add_authors;
 use super::routed_service::{
@@ -170,9 +170,13 @@ impl RuleIndex {
     /// The config that holds a rule, which need not exist. A change to it is checked when it is planned.
     ///
     /// # Errors
-    /// If its record cannot be read.
-    pub fn config(&self, rule: &ConfigId) -> Result<Config, CorruptRecord> {
-        Config::read(&self.state, rule)
+    /// If `key` is not that of a rule, or its record cannot be read.
+    pub fn config(&self, namespace: &NamespaceId, key: &str) -> ApiResult<Config> {
+        let rule = ConfigId::of_rule(namespace, key)?;
+        if !rule.is_rule() {
+            return Err(ApiError::internal(format!("`{key}` is not the key of a rule")));
+        }
+        Ok(Config::read(&self.state, &rule)?)
     }
 
     /// The keys of rules that were written outside the group `dubbo`, where Dubbo does not read them.

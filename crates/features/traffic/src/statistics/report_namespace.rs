@@ -5,8 +5,9 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use orana_catalog::{Catalog, Service};
+use orana_catalog::{Exception, Service};
 use orana_core::{PUBLIC_NAMESPACE, Revision, ServiceUrl};
+use orana_kernel::Kernel;
 use orana_member::panic_policy::Mutex;
 use orana_state::Address;
 
@@ -40,8 +41,8 @@ fn choose<'a>(candidates: &[(&'a str, bool)]) -> &'a str {
 
 impl ReportNamespaces {
     /// Empty if the namespace is not known.
-    pub(super) async fn of(&self, catalog: &Arc<Catalog>, report: &ServiceUrl) -> String {
-        let Some(index) = self.index(catalog).await else {
+    pub(super) async fn of(&self, kernel: &Kernel, report: &ServiceUrl) -> String {
+        let Some(index) = self.index(kernel).await else {
             return String::new();
         };
         let name = ["interface", "version", "group"].map(|key| report.parameter(key).unwrap_or_default());
@@ -58,14 +59,14 @@ impl ReportNamespaces {
     }
 
     /// `None` while the member stops.
-    async fn index(&self, catalog: &Arc<Catalog>) -> Option<Arc<ServiceIndex>> {
+    async fn index(&self, kernel: &Kernel) -> Option<Arc<ServiceIndex>> {
         let known = self.0.lock().clone();
         if let Some(index) = known
-            && (index.revision == catalog.revision() || index.built_at.elapsed() < MAX_AGE)
+            && (index.revision == kernel.revision() || index.built_at.elapsed() < MAX_AGE)
         {
             return Some(index);
         }
-        let view = catalog.unrestricted_view().await.ok()?;
+        let view = kernel.unrestricted_view(Exception::CallReports).await.ok()?;
         let mut services: HashMap<String, Vec<Arc<Service>>> = HashMap::new();
         for service in view.services().filter(|service| service.id.key().is_some()) {
             services

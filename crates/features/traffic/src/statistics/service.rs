@@ -27,7 +27,6 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(1);
 struct MonitorService {
     definition: ServiceDefinition,
     traffic: Arc<Traffic>,
-    system: SystemCaller,
     namespaces: ReportNamespaces,
 }
 
@@ -44,7 +43,7 @@ impl Service for MonitorService {
     fn call<'a>(&'a self, _: usize, arguments: &'a EncodedArguments) -> BoxFuture<'a, Result<RpcReply, RpcError>> {
         Box::pin(async move {
             let DecodedUrl { url, .. } = decode_arguments(arguments, self.definition.methods.first()).next()?;
-            let namespace = self.namespaces.of(self.system.catalog(), &url).await;
+            let namespace = self.namespaces.of(&self.traffic.kernel, &url).await;
             self.traffic.statistics.collect(&url, &namespace, wall_time());
             Ok(RpcReply::null())
         })
@@ -97,7 +96,6 @@ pub fn serve_monitor(
                     Arc::new(MonitorService {
                         definition,
                         traffic: traffic.clone(),
-                        system: system.clone(),
                         namespaces: ReportNamespaces::default(),
                     }),
                 )

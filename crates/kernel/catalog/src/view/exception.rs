@@ -27,6 +27,8 @@ pub enum Exception {
     RuleIndex,
     /// Builds the writes that copy a rule for Dubbo 2.6. They become part of a command, not of a response.
     LegacyRuleCopies,
+    /// Finds the namespace of a call report, which names none. Reports get no response, and charts check the namespace.
+    CallReports,
     /// Keeps one table of config attributes for all callers. Its rows are filtered before they are searched.
     ConfigTable,
     /// Finds the application that owns a config under rollout. The result is stored, and never shown.

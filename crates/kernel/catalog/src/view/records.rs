@@ -13,7 +13,7 @@ use crate::catalog::Catalog;
 use crate::config::ConfigId;
 use crate::service::ServiceTable;
 
-/// A record type that a feature stores.
+/// A record type that a feature stores. Reading it compiles only if [`Area::belongs_to_feature`](orana_state::Area).
 pub trait FeatureRecord: Record {
     /// Whether `caller` may read the record with this key and these encoded bytes. `records` can tell which configs the
     /// caller sees.
@@ -102,6 +102,7 @@ impl Records {
     }
 
     fn shows<R: FeatureRecord>(&self, key: &[&str], data: &[u8]) -> bool {
+        const { assert!(R::AREA.belongs_to_feature(), "features cannot read this area") };
         let reader = self.reader.as_ref();
         reader.is_none_or(|caller| R::is_visible(self, caller, key, data))
     }

@@ -133,6 +133,26 @@ pub(crate) enum AreaGrowth {
 }
 
 impl Area {
+    /// Whether a feature decides who may read these records. The kernel's own areas, such as accounts and configs, are
+    /// readable only through its filters.
+    pub const fn belongs_to_feature(self) -> bool {
+        matches!(
+            self,
+            Area::Drafts
+                | Area::Reverts
+                | Area::IdempotencyKeys
+                | Area::Drains
+                | Area::DrainSequence
+                | Area::Mutes
+                | Area::Webhooks
+                | Area::WebhookProgress
+                | Area::WebhookDeliveries
+                | Area::ReadinessGates
+                | Area::Rollouts
+                | Area::RolloutPolicies
+        )
+    }
+
     pub(crate) fn growth(self) -> AreaGrowth {
         match self {
             Area::Registrations
