@@ -13,6 +13,7 @@ use orana_state::InstanceEvent;
 
 pub use order::join_entries;
 pub use record::DeliveryRecord;
+pub use search::MemberRecords;
 pub use store::{EventLog, EventQuery, StoredEvent, numbered_files, service_id};
 pub use writer::Standing;
 pub(crate) use writer::write_events;

@@ -75,6 +75,8 @@ pub struct Timeline {
     pub page: Page,
     /// The rows.
     pub events: Vec<TimelineEvent>,
+    /// The addresses of the members that did not respond. Their own events are missing, and deliveries lack their clients.
+    pub unresponsive_members: Vec<String>,
 }
 
 /// One event. Exactly one of `instance`, `change` and `member` is set.

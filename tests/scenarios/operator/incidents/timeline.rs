@@ -13,7 +13,7 @@ use super::{CONTENT, SpringProcess, TIMEOUT, ensure_shows, publish, wait_for_pro
 #[tier(basic)]
 fn the_timeline_has_all_types_of_events_with_the_deliveries_of_all_members() {
     run_scenario("incident-timeline", 0, |scenario| {
-        let cluster = ProtocolCluster::start(scenario, 3, &[])?;
+        let mut cluster = ProtocolCluster::start(scenario, 3, &[])?;
         let (operator, api) = (
             ProtocolClients::new(cluster.ports[0])?,
             AdminClient::new(cluster.ports[0].http),
@@ -54,7 +54,10 @@ fn the_timeline_has_all_types_of_events_with_the_deliveries_of_all_members() {
             cluster.ports[2],
             "/events",
             &["2 of 2 subscribers notified within", "data-seconds"],
-        )
+        )?;
+
+        cluster.members.terminate(0)?;
+        ensure_shows(cluster.ports[2], "/events", &["This list is incomplete"])
     });
 }
 

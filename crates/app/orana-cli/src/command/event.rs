@@ -59,6 +59,11 @@ fn events(arguments: EventArgs) -> Result<(), CommandError> {
         format: None,
     })?;
     note_if_empty(timeline.page.total, namespace.as_ref());
+    for member in &timeline.unresponsive_members {
+        print::note(format_args!(
+            "{member} is not responding, so its own events and its clients' deliveries are missing"
+        ));
+    }
     let rows = timeline.events.iter().map(|event| {
         let (author, namespaces) = match (&event.instance, &event.change) {
             (Some(entry), _) => (

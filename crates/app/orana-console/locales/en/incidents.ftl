@@ -180,6 +180,7 @@ timeline-summary = { $count ->
    *[other] { $count } events, grouped by cause.
   }
 timeline-summary-latest = The latest { $count } events, grouped by cause.
+timeline-unresponsive-members = No response from { $members }, so its own events and the deliveries to its clients are not shown.
 timeline-most-severe = Most severe, at { $time }: { $event }.
 timeline-zone = Time zone: <span data-zone>UTC</span>
 timeline-and-more = { $names } and { $count } more

@@ -148,6 +148,7 @@ clients-may-be-several = 这些连接在多个地址注册了同一服务，可�
 
 section-events = 事件
 timeline-summary = 共 { $count } 个事件，按原因分组。
+timeline-unresponsive-members = { $members } 没有响应，因此缺少该节点自身的事件及其客户端的推送记录。
 timeline-summary-latest = 最近的 { $count } 个事件，按原因分组。
 timeline-most-severe = 最严重的事件发生在 { $time }：{ $event }。
 timeline-zone = 时区：<span data-zone>UTC</span>

@@ -175,6 +175,7 @@ impl Diagnostics {
         let permit = wait_for_turn(&self.timeline_reads, caller).await?;
 
         let mut events = Vec::new();
+        let mut unresponsive_members = BTreeSet::new();
         if has_type(EventType::Instance) || has_type(EventType::Drain) {
             let query = EventQuery {
                 words: text.clone(),
@@ -194,7 +195,9 @@ impl Diagnostics {
         }
         if has_type(EventType::Cluster) {
             let words = SearchWords::new(Some(&text));
-            let of_members = self.kernel.member_events().await.into_iter().map(of_member);
+            let found = self.kernel.member_events().await;
+            unresponsive_members.extend(found.silent_members);
+            let of_members = found.records.into_iter().map(of_member);
             events.extend(of_members.filter(|event| {
                 from <= Some(event.at) && to.is_none_or(|to| event.at <= to) && words.occur_in(&event.summary)
             }));
@@ -226,12 +229,14 @@ impl Diagnostics {
 
         let revisions = BTreeSet::from_iter(events.iter().filter_map(revision_of));
         let oldest = events.last().map_or(now, |event| event.at);
-        let records = self.kernel.deliveries(caller, revisions, oldest).await;
-        add_deliveries(&mut events, &records);
+        let deliveries = self.kernel.deliveries(caller, revisions, oldest).await;
+        unresponsive_members.extend(deliveries.silent_members);
+        add_deliveries(&mut events, &deliveries.records);
         let selected = pages.of(&events)?;
         Ok(Timeline {
             page: selected.page,
             events: selected.rows,
+            unresponsive_members: Vec::from_iter(unresponsive_members),
         })
     }
 }

@@ -204,7 +204,7 @@ impl Diagnostics {
         let member_events = if losses.is_empty() {
             Vec::new()
         } else {
-            self.kernel.member_events().await
+            self.kernel.member_events().await.records
         };
         let removals = self.removals_after(caller, &losses, &services).await;
         // A guest may not see clients.

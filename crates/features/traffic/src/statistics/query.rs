@@ -36,7 +36,6 @@ pub enum GroupBy {
 pub(crate) struct SeriesQuery {
     pub(super) by: GroupBy,
     /// Whether the names of the groups begin with their namespace and a space.
-    #[serde(default)]
     pub(super) is_by_namespace: bool,
     pub(super) namespace: Option<NamespaceId>,
     /// The side that has reported the calls.

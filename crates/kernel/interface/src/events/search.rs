@@ -25,6 +25,14 @@ use crate::system::SystemCaller;
 /// The most events about itself that a member reports.
 const MAX_MEMBER_EVENTS: usize = 200;
 
+/// Records that only the member that wrote them has. The events of instances differ, because every member logs them.
+pub struct MemberRecords<T> {
+    /// The records of the members that answered.
+    pub records: Vec<T>,
+    /// The peer addresses of the other members.
+    pub silent_members: Vec<String>,
+}
+
 #[derive(Serialize, Deserialize)]
 struct InstanceEventsQuery(EventQuery);
 
@@ -119,10 +127,15 @@ impl Kernel {
     }
 
     /// The starts, shutdowns and elections of all members, the newest one first. Every viewer may see them.
-    pub async fn member_events(&self) -> Vec<MemberEvent> {
-        let mut events = Vec::from_iter(self.members().ask(&MemberEventsQuery).await.partial().flatten());
-        events.sort_by(|one, other| (other.at, &other.member).cmp(&(one.at, &one.member)));
-        events
+    pub async fn member_events(&self) -> MemberRecords<MemberEvent> {
+        let answers = self.members().ask(&MemberEventsQuery).await;
+        let silent_members = answers.silent_addresses();
+        let mut records = Vec::from_iter(answers.partial().flatten());
+        records.sort_by(|one, other| (other.at, &other.member).cmp(&(one.at, &one.member)));
+        MemberRecords {
+            records,
+            silent_members,
+        }
     }
 
     /// How the changes with these revisions reached the clients of each member. No change may be older than `from`.
@@ -131,7 +144,7 @@ impl Kernel {
         caller: &Caller,
         revisions: BTreeSet<Revision>,
         from: Timestamp,
-    ) -> Vec<DeliveryRecord> {
+    ) -> MemberRecords<DeliveryRecord> {
         let answers = self.members().ask(&DeliveriesQuery { revisions, from }).await;
         let records = self.records(caller);
         let is_visible = |record: &DeliveryRecord| {
@@ -141,7 +154,10 @@ impl Kernel {
             };
             !caller.is_guest() && caller.sees(&record.namespace, &record.path) && !is_protected
         };
-        answers.partial().flatten().filter(is_visible).collect()
+        MemberRecords {
+            silent_members: answers.silent_addresses(),
+            records: answers.partial().flatten().filter(is_visible).collect(),
+        }
     }
 }
 
