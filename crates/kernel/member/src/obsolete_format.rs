@@ -7,8 +7,9 @@ pub(crate) const EXPORT_AND_IMPORT: &str = "Run the old version on its data, and
     this order. This carries namespaces, configs with their data keys and tags, rules, persistent Nacos instances, \
     and persistent znodes with their ACLs; container and TTL znodes become persistent. It does not carry ZooKeeper \
     sessions and locks, users, tokens, drains, instance and service settings, site links, canary and tag releases, \
-    drafts, the config attributes `use` and `effect`, config history, or the audit log. Other instances must register \
-    again. For details, and a way to keep ZooKeeper sessions, see docs/operate/move-data.md";
+    drafts, readiness gates, rollout policies, webhooks, the config attributes `use` and `effect`, config history, or \
+    the audit log. Other instances must register again. For details, and a way to keep ZooKeeper sessions, see \
+    docs/operate/move-data.md";
 
 #[cfg(test)]
 mod tests {

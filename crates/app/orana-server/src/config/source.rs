@@ -188,7 +188,8 @@ fn find_key(
     if let Some(key) = KEYS.iter().find(|key| spell(key.name) == name) {
         return Ok(key);
     }
-    let known: Vec<String> = KEYS.iter().map(|key| spell(key.name)).collect();
+    let offered = KEYS.iter().filter(|key| !key.is_for_tests());
+    let known: Vec<String> = offered.map(|key| spell(key.name)).collect();
     let nearest = nearest_name(name, known.iter().map(String::as_str));
     Err(ServerConfigError::UnknownKey {
         given: name.to_owned(),
