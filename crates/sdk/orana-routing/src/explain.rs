@@ -42,15 +42,14 @@ pub struct ExplainRequest<'a> {
     pub opens_connections: bool,
 }
 
-/// Why a call goes where it goes. The JSON form has the fields `registered`, `stages`, `candidates`,
-/// `loadbalance`, `cluster`, `retries`, `timeout` and `mock`. The text form is a tree.
+/// Why a call goes where it goes. The JSON form has the fields `consumer`, `registered`, `stages`,
+/// `candidates`, `loadbalance`, `cluster`, `retries`, `timeout` and `mock`. The text form is a tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Explanation {
     /// The called method: `org.example.Greeter.sayHello`.
     #[serde(skip)]
     pub call: String,
     /// The application and host of the caller.
-    #[serde(skip)]
     pub consumer: String,
     /// The source of the provider list.
     #[serde(skip)]

@@ -11,7 +11,7 @@ use orana_api::Message;
 use orana_api::diagnosis::{ExplainName, NameExplanation, NameRequest};
 use orana_api::explain::{CallExplanation, NumberSetting, TextSetting};
 use orana_api::rules::ConsumerName;
-use orana_api::services::DEFAULT_GROUP;
+use orana_api::services::{DEFAULT_GROUP, Service, ServiceKind};
 use orana_api::site_policies::GetServiceSites;
 use orana_core::registry::empty_parameter_note;
 use orana_core::{NamespaceId, ServiceKey};
@@ -100,11 +100,14 @@ impl ExplainCommand {
         let namespace = self.source.namespace_of(name)?;
         let mut request = self.consumer.explain_request(&namespace, method, "");
         request.arguments = Some(self.args.clone());
+        let interface = ServiceName::of_interface(name.key.interface());
         let hint = || {
-            let interface = ServiceName::of_interface(name.key.interface());
-            ServerServices::find(server, &interface, Some(namespace.clone()))
-                .ok()?
-                .hint()
+            let found = ServerServices::find(server, &interface, Some(namespace.clone())).ok()?;
+            let is_application = |service: &Service| service.kind != ServiceKind::Interface;
+            if !found.services.is_empty() && found.services.iter().all(is_application) {
+                return Some("it is not a Dubbo interface, so explain it without `--method`".to_owned());
+            }
+            found.hint()
         };
         match server.send(&request) {
             Ok(answer) => {
@@ -134,6 +137,9 @@ impl ExplainCommand {
             .or(explanation.unknown_method.take());
         if self.output.is_structured() {
             self.output.print(&explanation)?;
+            for note in &explanation.notes {
+                print::note(format_args!("note: {note}"));
+            }
         } else {
             print::text(&explanation.to_string())?;
         }
@@ -214,9 +220,14 @@ fn to_explanation(answer: CallExplanation, call: String, registry: String) -> Ex
     });
     let site_notes = answer.site_reasons.into_iter().map(|reason| reason.text);
     let ConsumerName { application, host } = answer.caller;
+    let consumer = if host.is_empty() {
+        format!("an unregistered consumer ({application})")
+    } else {
+        format!("{application} at {host}")
+    };
     Explanation {
         call,
-        consumer: format!("{application} at {}", if host.is_empty() { "any host" } else { &host }),
+        consumer,
         registry,
         registered: answer.registered,
         stages: stages.collect(),

@@ -39,10 +39,12 @@ fn find_consumer(service: &RoutedService, wanted: &str) -> RoutedConsumer {
         .rsplit_once('@')
         .filter(|_| !is_application)
         .unwrap_or((wanted, ""));
-    let mut of_application = service
-        .consumers
-        .iter()
-        .filter(|one| application.is_empty() || one.application() == application);
+    // A Dubbo provider subscribes to its own service on Nacos, without the name of an application.
+    let is_wanted = |one: &&RoutedConsumer| match application {
+        "" => !host.is_empty() || !one.application().is_empty(),
+        name => one.application() == name,
+    };
+    let mut of_application = service.consumers.iter().filter(is_wanted);
     let on_host = of_application
         .clone()
         .find(|one| host.is_empty() || describe_consumer_name(&one.name).host == host);
@@ -282,6 +284,8 @@ mod tests {
         for consumer in &mut service.consumers {
             consumer.url = consumer.url.edit().set("timeout", "300").build();
         }
+        let nameless = service.assumed_consumer("@10.0.0.1");
+        service.consumers.insert(0, nameless);
         for (wanted, name, timeout) in [
             ("", "web@10.0.1.1", Some("300")),
             ("web", "web@10.0.1.1", Some("300")),

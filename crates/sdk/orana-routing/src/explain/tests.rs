@@ -296,6 +296,7 @@ async fn the_json_form_has_the_documented_fields() {
         [
             "candidates",
             "cluster",
+            "consumer",
             "loadbalance",
             "mock",
             "registered",

@@ -147,12 +147,7 @@ impl RegistrySnapshot<'_> {
         let connector = Arc::new(OfflineConnector(Arc::new(ProtocolConnector::default())));
         // The filters of the consumer exist in its own process only.
         let url = consumer.edit().remove("reference.filter").build();
-        let directory = Arc::new(Directory::new(
-            url,
-            "this registry",
-            connector,
-            DirectoryOptions::default(),
-        ));
+        let directory = Arc::new(Directory::new(url, "snapshot", connector, DirectoryOptions::default()));
         directory.set_governance(rules.governance());
         directory.notify(self.providers.as_slice().into());
         let _ = tokio::time::timeout(SETTLE_TIMEOUT, directory.settled()).await;
