@@ -310,12 +310,10 @@ impl Model {
                 }
                 config.publish(text_of(mark), has_description.then(|| description_of(mark)));
             }
-            Operation::Delete { config, channel } => {
+            Operation::Delete { config, .. } => {
                 let config = self.config(config);
                 config.history.push(None);
-                if channel == Channel::Api {
-                    config.canary = None;
-                }
+                config.canary = None;
             }
             Operation::Undo { config } => {
                 let config = self.config(config);
