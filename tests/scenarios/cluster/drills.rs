@@ -21,8 +21,8 @@ use orana_tests::{ServerProduct, ServerSetup, TestCluster, TestScenario, scenari
 const SHORT_SESSION_MS: i32 = 2_000;
 /// The log format that a member claims to read stands for its version.
 const VERSION_SETTING: &str = "test-upgrade-format";
-const PRESENT_VERSION: &str = "10";
-const NEXT_VERSION: &str = "11";
+const PRESENT_VERSION: u32 = orana_state::log_format::LATEST;
+const NEXT_VERSION: u32 = PRESENT_VERSION + 1;
 /// Longer than members need to notice the version of another one.
 const UPGRADE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Longer than the members need to connect again after a cut.
@@ -279,19 +279,21 @@ fn members_are_upgraded_one_after_the_other_and_can_return_until_all_have_the_ne
 
         cluster.terminate(0)?;
         let server = cluster.server(0);
-        server.change_setting(VERSION_SETTING, PRESENT_VERSION);
+        server.change_setting(VERSION_SETTING, &PRESENT_VERSION.to_string());
         let log_before = server.log().length();
         server.start_and_kill(UPGRADE_TIMEOUT)?;
         health::wait_for_line(server.log(), log_before, &["start a newer version"], Duration::ZERO)?;
-        server.change_setting(VERSION_SETTING, NEXT_VERSION);
+        server.change_setting(VERSION_SETTING, &NEXT_VERSION.to_string());
         cluster.restart(&[0])
     });
 }
 
 /// Restarts a member, which then claims to be of another version.
-fn change_version(cluster: &mut TestCluster, member: usize, version: &str) -> Result<()> {
+fn change_version(cluster: &mut TestCluster, member: usize, version: u32) -> Result<()> {
     cluster.terminate(member)?;
-    cluster.server(member).change_setting(VERSION_SETTING, version);
+    cluster
+        .server(member)
+        .change_setting(VERSION_SETTING, &version.to_string());
     cluster.restart(&[member])
 }
 
