@@ -130,7 +130,7 @@ impl ServiceId {
         self.key.as_ref().map_or(&self.name, ServiceKey::interface)
     }
 
-    /// Orders services as [`View::services`](super::View::services) does.
+    /// Orders services as [`View::services`](crate::View::services) does.
     pub fn sort_key(&self) -> (&str, &str, &str, &ServiceId) {
         (self.interface(), &self.group, &self.namespace, self)
     }

@@ -95,7 +95,7 @@ pub(super) struct CallOutput {
 /// The parts of a handler's result that also go into the status and headers of the response.
 #[derive(Default)]
 pub struct ResponseHead {
-    /// Whether the status is the one of [`TypedRoute::or_status`](super::TypedRoute::or_status).
+    /// Whether the status is the one that the route declares with `or_status`.
     pub has_other_status: bool,
     /// The `ETag` header. A `GET` with the same `If-None-Match` gets status 304.
     pub etag: Option<String>,
