@@ -60,10 +60,10 @@ fn tag_problems(rule: &TagRule) -> Vec<String> {
         .collect()
 }
 
-/// Whether Dubbo would reject the text of a rule.
+/// Whether Dubbo would reject the text of a rule, or Orana finds it too expensive to evaluate.
 pub(crate) fn is_invalid_rule(key: &str, text: &str) -> bool {
     match rule_subject_of(key).1 {
-        // Lists of rules ask this, and need no compiled patterns.
+        // Lists of rules ask this, and need no warnings.
         "configurators" => rule::parse_override_rule(key, text).is_err(),
         "tag-router" => rule::parse_tag_rule(key, text).is_err(),
         _ => check(key, "", text).is_err(),

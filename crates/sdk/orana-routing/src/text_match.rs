@@ -1,16 +1,10 @@
 //! Text comparisons of rules, compiled once (`StringMatch`).
 //!
-//! Regular expressions run in linear time and with bounded memory, so an expression from outside can do
-//! no harm. Look-around and back references are not supported; such an expression is reported as a
-//! problem and matches nothing.
+//! An invalid or unsupported regular expression is reported as a problem, and matches nothing.
 
 use std::sync::Arc;
 
-use orana_core::rule::TextMatch;
-use regex::{Regex, RegexBuilder};
-
-/// Memory limit of a compiled regular expression, in bytes. The same limit holds for its cache.
-const REGEX_BYTES: usize = 256 * 1024;
+use orana_core::rule::{RuleRegex, TextMatch};
 
 /// A compiled comparison.
 #[derive(Clone, Debug)]
@@ -20,7 +14,7 @@ pub(crate) enum TextPattern {
     /// Starts with the text.
     Prefix(Arc<str>),
     /// Matches as a whole.
-    Regex(Box<Regex>),
+    Regex(Box<RuleRegex>),
     /// Present, possibly empty.
     Present,
     /// Absent or empty.
@@ -37,7 +31,7 @@ impl TextPattern {
         match rule {
             TextMatch::Exact(text) => TextPattern::Exact(Arc::clone(text)),
             TextMatch::Prefix(text) => TextPattern::Prefix(Arc::clone(text)),
-            TextMatch::Regex(text) => match compile_whole_match(text) {
+            TextMatch::Regex(text) => match RuleRegex::new(text) {
                 Ok(regex) => TextPattern::Regex(Box::new(regex)),
                 Err(reason) => TextPattern::Invalid(format!("regular expression `{text}`: {reason}").into()),
             },
@@ -53,7 +47,7 @@ impl TextPattern {
         match (self, text) {
             (TextPattern::Exact(expected), Some(text)) => **expected == *text,
             (TextPattern::Prefix(prefix), Some(text)) => text.starts_with(&**prefix),
-            (TextPattern::Regex(regex), Some(text)) => regex.is_match(text),
+            (TextPattern::Regex(regex), Some(text)) => regex.matches(text),
             (TextPattern::Present, text) => text.is_some(),
             (TextPattern::Empty, text) => text.is_none_or(str::is_empty),
             (TextPattern::NotEmpty, text) => text.is_some_and(|text| !text.is_empty()),
@@ -84,30 +78,6 @@ pub(crate) fn matches_glob(pattern: &str, text: &str) -> bool {
         Some((beginning, end)) => text.starts_with(beginning) && text.ends_with(end),
         None => pattern == text,
     }
-}
-
-fn compile_whole_match(pattern: &str) -> Result<Regex, String> {
-    // Compile the pattern alone first: `a)(b` only becomes valid inside the group below.
-    compile_regex(pattern)?;
-    compile_regex(&format!(r"\A(?:{pattern})\z"))
-}
-
-fn compile_regex(pattern: &str) -> Result<Regex, String> {
-    RegexBuilder::new(pattern)
-        .size_limit(REGEX_BYTES)
-        .dfa_size_limit(REGEX_BYTES)
-        .nest_limit(64)
-        .build()
-        .map_err(|error| {
-            // The regex crate prints a syntax error on several lines; the last line has the reason.
-            let text = error.to_string();
-            let reason = text
-                .lines()
-                .rfind(|line| !line.trim().is_empty())
-                .unwrap_or_default()
-                .trim();
-            reason.strip_prefix("error: ").unwrap_or(reason).to_owned()
-        })
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Governance rules in parsed form.
 //!
-//! This module contains only data types. `orana-wire` parses the texts, `orana-routing` applies the rules.
+//! `orana-wire` parses the texts into these types, and `orana-routing` applies the rules.
 //! Every part keeps its location in the source text, so that a decision can be traced to a line.
 //!
 //! ```text
@@ -10,6 +10,7 @@
 mod condition;
 mod configurator;
 mod migration;
+mod regex;
 mod tag;
 mod text_match;
 
@@ -21,6 +22,7 @@ pub use condition::{
 };
 pub use configurator::{AddressMatch, Override, OverrideMatch, OverrideMode, OverrideRule};
 pub use migration::{MigrationRule, MigrationSettings, MigrationStep};
+pub use regex::RuleRegex;
 pub use tag::{Tag, TagRule, TagSource};
 pub use text_match::{ParameterMatch, TextMatch};
 

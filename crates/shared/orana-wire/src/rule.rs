@@ -57,6 +57,9 @@ pub mod limits {
     pub const MATCHES: usize = 64;
     /// Bytes of a regular expression.
     pub const REGEX_BYTES: usize = 1 << 10;
+    /// Memory of all compiled comparisons of a document. An item's `match` counts for each override that the item is
+    /// expanded to.
+    pub const COMPARISON_BYTES: usize = 4 << 20;
     /// Overrides that a document is expanded to.
     pub const OVERRIDES: usize = 10_000;
     /// Total size of the override URLs that a document is expanded to.

@@ -20,6 +20,8 @@ pub(super) struct RuleDocument<'a> {
     pub(super) root: YamlNode,
     /// Remarks for the author of the document.
     pub(super) warnings: Vec<RuleWarning>,
+    /// What counts toward [`limits::COMPARISON_BYTES`] so far.
+    pub(super) comparison_bytes: usize,
 }
 
 /// The keys that the documents of all routers share.
@@ -64,6 +66,7 @@ impl<'a> RuleDocument<'a> {
             location,
             root: read.root,
             warnings: Vec::new(),
+            comparison_bytes: 0,
         };
         for repeated in read.duplicate_keys {
             document.warn(
@@ -90,6 +93,20 @@ impl<'a> RuleDocument<'a> {
             let location = self.at(position);
             self.warnings.push(RuleWarning { location, text });
         }
+    }
+
+    /// Counts the memory of compiled comparisons, and fails at `node` if the document needs too much.
+    pub(super) fn charge_comparisons(&mut self, node: &YamlNode, bytes: usize) -> Result<(), RuleError> {
+        self.comparison_bytes += bytes;
+        if self.comparison_bytes <= limits::COMPARISON_BYTES {
+            return Ok(());
+        }
+        let reason = format!(
+            "the rule is too expensive to evaluate, because its comparisons need more than {} MiB; use fewer or simpler \
+             regular expressions",
+            limits::COMPARISON_BYTES >> 20
+        );
+        Err(self.error(node, reason))
     }
 
     /// Moves the tree out of the document, so that remarks can be added while the tree is traversed.

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use orana_core::rule::{AddressMatch, ParameterMatch, RuleError, TextMatch};
+use orana_core::rule::{AddressMatch, ParameterMatch, RuleError, RuleRegex, TextMatch};
 
 use super::document::RuleDocument;
 use super::limits;
@@ -24,6 +24,17 @@ const TEXT_MATCHES: [(&str, TextMatchConstructor); 6] = [
     ("empty", |_| TextMatch::Empty),
     ("noempty", |_| TextMatch::NotEmpty),
 ];
+
+/// The memory of a compiled comparison without a regular expression.
+const COMPARISON_BYTES: usize = 64;
+
+fn compiled_bytes(comparison: &TextMatch) -> usize {
+    match comparison {
+        // Finding out that an expression is too large takes as long as compiling the largest one.
+        TextMatch::Regex(pattern) => RuleRegex::new(pattern).map_or(RuleRegex::MAX_BYTES, |regex| regex.bytes()),
+        _ => COMPARISON_BYTES,
+    }
+}
 
 /// Parses `{exact: gray}`.
 fn parse_text_match(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<TextMatch, RuleError> {
@@ -50,10 +61,12 @@ fn parse_text_match(document: &mut RuleDocument<'_>, node: &YamlNode) -> Result<
             }
         }
     }
-    found.map(|(_, comparison)| comparison).ok_or_else(|| {
+    let Some((_, comparison)) = found else {
         let names = TEXT_MATCHES.map(|(name, _)| name).join("`, `");
-        document.error(node, format!("the comparison is empty; use one of `{names}`"))
-    })
+        return Err(document.error(node, format!("the comparison is empty; use one of `{names}`")));
+    };
+    document.charge_comparisons(node, compiled_bytes(&comparison))?;
+    Ok(comparison)
 }
 
 /// Parses a list of `{key: env, value: {exact: gray}}`.

@@ -141,9 +141,15 @@ fn parse_configs(document: &mut RuleDocument<'_>, root: &YamlNode) -> Result<Rul
     let mut overrides = Vec::new();
     let mut bytes = 0;
     for node in items {
+        let earlier_bytes = document.comparison_bytes;
         let item = parse_item(document, node, &config)?;
+        let match_bytes = document.comparison_bytes - earlier_bytes;
         warnings::warn_about_item(document, node, &config, &item);
+        let earlier_overrides = overrides.len();
         expand::expand_item(document, node, &config, &item, &mut overrides, &mut bytes)?;
+        // Each override compiles the `match` of its item again.
+        let copies = (overrides.len() - earlier_overrides).saturating_sub(1);
+        document.charge_comparisons(node, copies * match_bytes)?;
     }
     Ok(RuleOutcome::Rule(OverrideRule {
         location: document.location.clone(),

@@ -123,3 +123,37 @@ fn an_unquoted_text_with_a_colon_can_be_a_number_in_yaml() {
         ["630", "10:30"]
     );
 }
+
+#[test]
+fn a_rule_whose_comparisons_need_too_much_memory_is_rejected() {
+    let tags = |count: usize, regex: &str| {
+        let tag = |number| format!("- {{name: t{number}, match: [{{key: k, value: {{regex: '{regex}'}}}}]}}\n");
+        let text = format!("configVersion: v3.0\ntags:\n{}", String::from_iter((0..count).map(tag)));
+        super::parse_tag_rule("shop.tag-router", &text).err()
+    };
+    let overrides = |count: usize, regex: &str| {
+        let addresses = Vec::from_iter((0..count).map(|number| format!("10.0.{}.{}", number / 250, number % 250)));
+        let text = format!(
+            "{{configVersion: v3.0, key: a.B, configs: [{{side: consumer, addresses: {addresses:?}, parameters: {{timeout: 1}}, \
+             match: {{param: [{{key: k, value: {{regex: '{regex}'}}}}]}}}}]}}"
+        );
+        super::parse_override_rule("a.B::.configurators", &text).err()
+    };
+    for (count, regex, is_rejected) in [
+        (1_000, r"\w{4}", false),
+        (1_000, r"(?i)[\x00-\x{10FFFF}]", false),
+        (100, ".{1,255}", false),
+        (1_000, ".{1,255}", true),
+        (1_000, "((a{100}){100}){100}", true),
+        (1, "()".repeat(200).as_str(), true),
+    ] {
+        for error in [tags(count, regex), overrides(count, regex)] {
+            let is_expensive = error.as_ref().map(|error| error.reason.contains("too expensive"));
+            assert_eq!(
+                is_expensive,
+                is_rejected.then_some(true),
+                "{count} × {regex}: {error:?}"
+            );
+        }
+    }
+}
