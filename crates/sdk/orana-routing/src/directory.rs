@@ -69,7 +69,8 @@ pub struct Directory {
     updates: watch::Sender<DirectoryUpdate>,
     /// See [`Directory::settled`].
     is_settled: watch::Receiver<bool>,
-    task: AbortHandle,
+    /// `None` if the directory never changes.
+    task: Option<AbortHandle>,
 }
 
 /// The newest input of the directory task.
@@ -137,7 +138,41 @@ impl Directory {
             published: cell,
             updates,
             is_settled,
-            task: task.abort_handle(),
+            task: Some(task.abort_handle()),
+        }
+    }
+
+    /// Creates a directory that never changes, for a dry run. It needs no runtime, and has only the providers for which
+    /// [`Connector::connect_if_open`] returns an invoker.
+    #[doc(hidden)]
+    pub fn frozen(
+        consumer: ServiceUrl,
+        origin: &str,
+        connector: Arc<dyn Connector>,
+        providers: Arc<[ServiceUrl]>,
+        governance: GovernanceRules,
+    ) -> Directory {
+        let options = DirectoryOptions::default();
+        let mut provider_set = provider_set::ProviderSet::new(consumer.clone(), Arc::clone(&connector), options);
+        provider_set.set_governance(governance.clone());
+        provider_set.apply_list(&providers);
+        let published = Arc::new(VersionCell::new(&consumer));
+        let list = Arc::new(provider_set.build_list());
+        published.publish(provider_set.version(list));
+        Directory {
+            has_several_groups: consumer.parameter("group").is_some_and(selects_several_groups),
+            origin: origin.into(),
+            scope: origin.into(),
+            consumer,
+            connector,
+            published,
+            updates: watch::Sender::new(DirectoryUpdate {
+                providers: Some(providers),
+                awaited: None,
+                governance,
+            }),
+            is_settled: watch::channel(true).1,
+            task: None,
         }
     }
 
@@ -220,7 +255,7 @@ impl Directory {
     /// Closes the directory for good. Running calls may finish on their connections; [`Directory::list`]
     /// returns an error from now on.
     pub fn destroy(&self) {
-        self.task.abort();
+        self.task.iter().for_each(AbortHandle::abort);
         self.published.destroy();
     }
 
@@ -311,7 +346,7 @@ impl Directory {
 
 impl Drop for Directory {
     fn drop(&mut self) {
-        self.task.abort();
+        self.task.iter().for_each(AbortHandle::abort);
     }
 }
 

@@ -42,6 +42,7 @@ pub mod telemetry;
 #[cfg(test)]
 mod testing;
 mod text_match;
+pub mod work_budget;
 
 pub use call::RoutingCall;
 pub use candidates::Candidates;

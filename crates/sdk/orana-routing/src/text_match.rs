@@ -6,6 +6,11 @@ use std::sync::Arc;
 
 use orana_core::rule::{RuleRegex, TextMatch};
 
+use crate::work_budget::spend;
+
+/// The size of one state of a compiled expression, each of which may be visited for each byte of a text.
+const REGEX_STATE_BYTES: usize = 32;
+
 /// A compiled comparison.
 #[derive(Clone, Debug)]
 pub(crate) enum TextPattern {
@@ -32,7 +37,10 @@ impl TextPattern {
             TextMatch::Exact(text) => TextPattern::Exact(Arc::clone(text)),
             TextMatch::Prefix(text) => TextPattern::Prefix(Arc::clone(text)),
             TextMatch::Regex(text) => match RuleRegex::new(text) {
-                Ok(regex) => TextPattern::Regex(Box::new(regex)),
+                Ok(regex) => {
+                    spend(regex.bytes());
+                    TextPattern::Regex(Box::new(regex))
+                }
                 Err(reason) => TextPattern::Invalid(format!("regular expression `{text}`: {reason}").into()),
             },
             TextMatch::Wildcard(text) if &**text == "*" => TextPattern::Present,
@@ -44,6 +52,13 @@ impl TextPattern {
 
     /// Returns true if `text` matches. `None` stands for an absent text.
     pub(crate) fn matches(&self, text: Option<&str>) -> bool {
+        let work_per_byte = match self {
+            TextPattern::Regex(regex) => regex.bytes() / REGEX_STATE_BYTES,
+            _ => 0,
+        };
+        if !spend(2 + work_per_byte.saturating_mul(text.map_or(0, str::len))) {
+            return false;
+        }
         match (self, text) {
             (TextPattern::Exact(expected), Some(text)) => **expected == *text,
             (TextPattern::Prefix(prefix), Some(text)) => text.starts_with(&**prefix),
@@ -74,6 +89,7 @@ pub(crate) fn matches_glob(pattern: &str, text: &str) -> bool {
     if pattern.is_empty() || text.is_empty() {
         return pattern.is_empty() && text.is_empty();
     }
+    spend(pattern.len() / 16);
     match pattern.rsplit_once('*') {
         Some((beginning, end)) => text.starts_with(beginning) && text.ends_with(end),
         None => pattern == text,

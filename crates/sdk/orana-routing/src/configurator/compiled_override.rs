@@ -8,6 +8,7 @@ use orana_core::rule::{Override, OverrideMode, RuleError, RuleLocation};
 
 use super::SettingCheck;
 use super::match_block::MatchBlock;
+use crate::work_budget::spend;
 
 /// Keys that select URLs or describe the rule. They are never set as parameters
 /// (`AbstractConfigurator.genConditionKeys`).
@@ -60,7 +61,14 @@ pub(super) struct CompiledOverride {
 }
 
 impl CompiledOverride {
+    /// The work of checking and applying it for one URL, apart from its `match` block.
+    pub(super) fn work(&self) -> usize {
+        16 * (1 + self.conditions.len() + self.parameters.len())
+    }
+
     pub(super) fn new(rule: &Override, providers: Option<Arc<AddressTexts>>) -> CompiledOverride {
+        // A short document can expand to thousands of overrides.
+        spend(size_of::<CompiledOverride>() + 4 * rule.text.len());
         let (forbidden, parameters): (Vec<_>, Vec<_>) = settable_parameters(&rule.parameters)
             .into_iter()
             .partition(|(key, _)| FORBIDDEN_KEYS.contains(&&**key));

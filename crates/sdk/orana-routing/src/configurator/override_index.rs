@@ -11,6 +11,7 @@ use super::override_match::HostScope;
 use super::url_overlay::UrlOverlay;
 use super::{Configurator, OverrideContext, OverrideEffect, ServiceSide};
 use crate::address_match::strip_brackets;
+use crate::work_budget::{spend, spend_on_url};
 
 /// The overrides of some [`Configurators`](super::Configurators) that can apply in one process.
 #[derive(Clone, Debug)]
@@ -26,6 +27,7 @@ pub struct OverrideIndex {
 
 impl OverrideIndex {
     pub(super) fn new(overrides: &[Arc<CompiledOverride>], context: &OverrideContext<'_>) -> OverrideIndex {
+        spend(overrides.len() * size_of::<Vec<usize>>());
         let mut index = OverrideIndex {
             side: context.side,
             local_host: context.local_host.into(),
@@ -53,6 +55,9 @@ impl OverrideIndex {
 
 impl Configurator for OverrideIndex {
     fn configure(&self, url: &ServiceUrl) -> ServiceUrl {
+        if !spend(self.any_host.len()) {
+            return url.clone();
+        }
         let mut overlay = UrlOverlay::new(url, self.side);
         let of_host = url.host().and_then(|host| self.by_host.get(strip_brackets(host)));
         let mut positions: Vec<usize> = self
@@ -66,16 +71,31 @@ impl Configurator for OverrideIndex {
             .into_iter()
             .filter_map(|position| self.overrides.get(position))
         {
-            if rule.check_in_scope::<()>(&overlay, &self.context()).is_ok() {
+            if spend(rule.work()) && rule.check_in_scope::<()>(&overlay, &self.context()).is_ok() {
                 rule.apply(&mut overlay, |_, _, _| {});
             }
         }
-        overlay.into_url()
+        let configured = overlay.into_url();
+        if !configured.ptr_eq(url) {
+            spend_on_url(&configured);
+        }
+        configured
     }
 
     fn effects(&self, url: &ServiceUrl) -> Vec<OverrideEffect> {
         let mut overlay = UrlOverlay::new(url, self.side);
-        let effect = |rule: &Arc<CompiledOverride>| OverrideEffect::new(rule, &mut overlay, &self.context());
-        self.overrides.iter().map(effect).collect()
+        let effect = |rule: &Arc<CompiledOverride>| {
+            let effect = OverrideEffect::new(rule, &mut overlay, &self.context());
+            // The reason can quote a long parameter of the provider.
+            spend(
+                effect
+                    .mismatch
+                    .as_ref()
+                    .map_or(0, |reason| reason.len().saturating_sub(100)),
+            );
+            effect
+        };
+        let affordable = self.overrides.iter().take_while(|rule| spend(rule.work()));
+        affordable.map(effect).collect()
     }
 }

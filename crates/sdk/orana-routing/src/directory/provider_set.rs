@@ -15,12 +15,14 @@ use tokio::time::Instant;
 use super::previous_list::{EntryDecision, EntryOutcome, PreviousList};
 use super::provider_table::{ProviderState, ProviderTable};
 use super::skipped_entries::UnusableEntries;
+use super::version::DirectoryVersion;
 use super::{DirectoryOptions, DirectoryState};
 use crate::endpoint::{Endpoint, EndpointStatistics};
 use crate::endpoint_list::EndpointList;
 use crate::filter;
 use crate::governance::GovernanceRules;
 use crate::provider_url::{is_disabled, merge_for_consumer, unusable_reason};
+use crate::route_cache::RouteCache;
 
 /// All providers of the newest list.
 pub(super) struct ProviderSet {
@@ -240,8 +242,15 @@ impl ProviderSet {
         self.governance.configure(self.consumer.clone())
     }
 
-    pub(super) fn governance(&self) -> &GovernanceRules {
-        &self.governance
+    /// What calls see, with the latest result of [`ProviderSet::build_list`].
+    pub(super) fn version(&self, list: Arc<EndpointList>) -> DirectoryVersion {
+        DirectoryVersion {
+            state: self.state(),
+            consumer: self.consumer(),
+            list,
+            obstacle: self.obstacle(),
+            routes: RouteCache::new(Arc::clone(&self.governance.routers)),
+        }
     }
 
     /// Decides what a single entry is.

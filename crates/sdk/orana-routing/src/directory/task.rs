@@ -11,8 +11,7 @@ use super::DirectoryUpdate;
 use super::connect_queue::ConnectQueue;
 use super::provider_set::ProviderSet;
 use super::skipped_entries::{SkippedEntryLog, UnusableEntries};
-use super::version::{DirectoryVersion, VersionCell};
-use crate::route_cache::RouteCache;
+use super::version::VersionCell;
 
 /// Runs until the directory is dropped, which also cancels running connection attempts.
 pub(super) async fn run(
@@ -79,13 +78,7 @@ pub(super) async fn run(
             is_settled.send_if_modified(|known| std::mem::replace(known, false));
         }
         if changed || routers_changed {
-            published.publish(DirectoryVersion {
-                state: provider_set.state(),
-                consumer: provider_set.consumer(),
-                list: Arc::clone(&list),
-                obstacle: provider_set.obstacle(),
-                routes: RouteCache::new(Arc::clone(&provider_set.governance().routers)),
-            });
+            published.publish(provider_set.version(Arc::clone(&list)));
         }
         let is_early = !*is_settled.borrow() && provider_set.is_settled() && provider_set.has_untried();
         settle_at = Some(settle_at.unwrap_or(now + SETTLE_TIME)).filter(|at| is_early && now < *at);

@@ -8,6 +8,7 @@ use crate::candidates::Candidates;
 use crate::endpoint_list::EndpointList;
 use crate::route_key::RouteKey;
 use crate::route_result::RouteResult;
+use crate::work_budget::spend;
 
 /// Maximum number of subsets in a result. Above it, each call picks one subset for itself and the result
 /// is not cached.
@@ -52,7 +53,7 @@ impl RouterChain {
             report.set_router(router.name());
             let mut next = Vec::with_capacity(sets.len());
             for (share, set) in sets {
-                if set.is_empty() {
+                if set.is_empty() || !spend(set.len()) {
                     next.push((share, set));
                     continue;
                 }

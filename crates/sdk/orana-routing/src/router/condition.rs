@@ -14,6 +14,10 @@ use crate::call::RoutingCall;
 use crate::candidates::Candidates;
 use crate::endpoint::Endpoint;
 use crate::route_key::RouteKey;
+use crate::work_budget::spend;
+
+/// The work of looking up the value that a clause compares.
+const CLAUSE_WORK: usize = 8;
 
 /// The value of a missing argument, and of an attachment whose name Java does not support. Only
 /// mismatches hold for it.
@@ -95,6 +99,9 @@ impl ConditionRouter {
         side: ConditionSide,
         consumer: &ServiceUrl,
     ) -> bool {
+        if !spend(CLAUSE_WORK) {
+            return false;
+        }
         // In condition URLs of Dubbo 2.6 and 2.7, a missing argument fails every clause.
         let of_url = self.condition.missing_passes_mismatch;
         if of_url && matches!(clause.key, MatchKey::Argument(_)) && value.as_deref() == Some(NOT_FOUND) {
@@ -105,6 +112,10 @@ impl ConditionRouter {
                 && clause.matches.is_empty()
                 && !clause.mismatches.is_empty();
         };
+        let patterns = clause.matches.len() + clause.mismatches.len();
+        if !spend(patterns * (1 + value.len() / 16)) {
+            return false;
+        }
         let hit = |pattern: &ValuePattern| pattern::matches(pattern, &value, side, consumer);
         if clause.mismatches.iter().any(hit) {
             return false;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use crate::candidates::Candidates;
+use crate::work_budget::spend;
 
 /// Where a router records what it has removed, so that an explanation can show it. Only explanations keep the records.
 #[derive(Debug, Default)]
@@ -63,8 +64,12 @@ impl RouteReport {
     /// Records that a part of a rule reduced `before` to `after`. Routers also record a rule that
     /// removed nothing or did not apply.
     pub fn add_stage(&mut self, rule: impl FnOnce() -> String, before: &Candidates<'_>, after: &Candidates<'_>) {
-        if let Some(stages) = &mut self.stages {
-            stages.push(ExplainStage::new(&self.router, rule(), before, after));
+        if let Some(stages) = &mut self.stages
+            && spend(before.len() + size_of::<ExplainStage>())
+        {
+            let stage = ExplainStage::new(&self.router, rule(), before, after);
+            spend(stage.rule.len() + size_of_val(&stage.removed[..]));
+            stages.push(stage);
         }
     }
 

@@ -12,6 +12,7 @@ use crate::candidates::Candidates;
 use crate::endpoint::Endpoint;
 use crate::route_key::RouteKey;
 use crate::text_match::TextPattern;
+use crate::work_budget::spend;
 
 /// The tag of a call (attachment, else consumer parameter) and of a provider (parameter).
 const TAG: &str = "dubbo.tag";
@@ -190,9 +191,10 @@ impl TagMembers {
 
     fn contains(&self, endpoint: &Endpoint) -> bool {
         match &self.members {
-            MemberMatch::Addresses(patterns) => patterns
-                .iter()
-                .any(|pattern| pattern.matches(endpoint.parsed_address())),
+            MemberMatch::Addresses(patterns) => {
+                let address = endpoint.parsed_address();
+                spend(1 + patterns.len()) && patterns.iter().any(|pattern| pattern.matches(address))
+            }
             MemberMatch::Parameters(parameters) => {
                 let original = endpoint.original();
                 parameters

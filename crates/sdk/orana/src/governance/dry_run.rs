@@ -2,7 +2,6 @@
 //! show the effect of a rule before it is published.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use orana_core::{Category, Invocation, ServiceKey, ServiceMethod, ServiceUrl};
 use orana_discovery::Freshness;
@@ -11,7 +10,8 @@ use orana_routing::cluster::{self, FailfastCluster};
 use orana_routing::configurator::{OverrideContext, ServiceSide};
 use orana_routing::explain::{ExplainRequest, Explanation, SourcedValue};
 use orana_routing::load_balance::LoadBalancers;
-use orana_routing::{ClusterInvoker, Configurator, Directory, DirectoryOptions, EpochMillis};
+use orana_routing::work_budget::{spend_on_document, spend_on_url};
+use orana_routing::{ClusterInvoker, Configurator, Directory, EpochMillis};
 use orana_rpc::{ProtocolConnector, encode_values};
 use orana_wire::hessian::Value;
 
@@ -19,9 +19,6 @@ use super::{ActiveOverrides, CodeRules, ConsumerRules, RuleChange, RuleDocumentK
 use crate::Result;
 use crate::config::{CodeSettings, ConfigError, ExternalScope, LayeredConfig, Layers, Settings};
 use crate::explain::OfflineConnector;
-
-/// The directory opens no connections, so only a stalled runtime reaches this limit.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The content of a registry and its config center for one service.
 pub struct RegistrySnapshot<'a> {
@@ -61,7 +58,8 @@ impl SampleCall<'_> {
             (ExternalScope::Global, self.global_properties),
             (ExternalScope::Application, self.application_properties),
         ] {
-            layers = layers.external(scope, "dubbo.properties", text.unwrap_or_default())?;
+            let text = text.filter(|text| spend_on_document(text)).unwrap_or_default();
+            layers = layers.external(scope, "dubbo.properties", text)?;
         }
         Ok(LayeredConfig::load(layers)?.reference(service.interface(), &[], &CodeSettings::default()))
     }
@@ -71,7 +69,7 @@ impl RegistrySnapshot<'_> {
     fn read(&self, kind: RuleDocumentKind, url: &ServiceUrl) -> RuleChange {
         let key = kind.key(url.parameter("application").unwrap_or_default(), &self.service);
         let value = ConfigValue {
-            text: (self.document)(&key),
+            text: (self.document)(&key).filter(|text| spend_on_document(text)),
             freshness: Freshness::Fresh,
             problem: None,
             is_provisional: false,
@@ -87,6 +85,9 @@ impl RegistrySnapshot<'_> {
     pub fn apply_provider_overrides(&mut self) {
         let (mut overrides, mut application) = (ActiveOverrides::default(), None);
         let configure = |url: &ServiceUrl| {
+            if !spend_on_url(url) {
+                return url.clone();
+            }
             let name = url.parameter("application").map(str::to_owned);
             if application.replace(name.clone()) != Some(name) {
                 for kind in [
@@ -111,7 +112,7 @@ impl RegistrySnapshot<'_> {
     ///
     /// # Errors
     /// If the call cannot be encoded.
-    pub async fn explain(&self, consumer: &ServiceUrl, call: SampleCall<'_>) -> Result<Explanation> {
+    pub fn explain(&self, consumer: &ServiceUrl, call: SampleCall<'_>) -> Result<Explanation> {
         // The error is left out, because it can quote a secret.
         let (settings, note) = match call.settings(&self.service) {
             Ok(settings) => (settings, None),
@@ -141,16 +142,23 @@ impl RegistrySnapshot<'_> {
             let urls = self
                 .rule_urls
                 .iter()
-                .filter(|url| url.is_router() == (category == Category::Routers));
+                .filter(|url| url.is_router() == (category == Category::Routers))
+                .filter(|url| spend_on_document(&url.full_text()));
             rules.update_urls(category, &urls.cloned().collect());
         }
         let connector = Arc::new(OfflineConnector(Arc::new(ProtocolConnector::default())));
         // The filters of the consumer exist in its own process only.
         let url = consumer.edit().remove("reference.filter").build();
-        let directory = Arc::new(Directory::new(url, "snapshot", connector, DirectoryOptions::default()));
-        directory.set_governance(rules.governance());
-        directory.notify(self.providers.as_slice().into());
-        let _ = tokio::time::timeout(SETTLE_TIMEOUT, directory.settled()).await;
+        // Each provider's URL is merged with the consumer's.
+        let affordable = |provider: &&ServiceUrl| spend_on_url(provider) && spend_on_url(&url);
+        let providers = self.providers.iter().take_while(affordable).cloned().collect();
+        let directory = Arc::new(Directory::frozen(
+            url,
+            "snapshot",
+            connector,
+            providers,
+            rules.governance(),
+        ));
         let mut invocation = Invocation::new(
             Arc::new(ServiceMethod::new(self.service.clone(), call.method, "")),
             encode_values(call.arguments)?,
