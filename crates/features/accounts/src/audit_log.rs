@@ -6,8 +6,8 @@ use orana_access::Caller;
 use orana_api::changes::{self as api, AuditLog, ListAudit};
 use orana_configs::{AuditSearch, describe_change, describe_change_row};
 use orana_core::Revision;
+use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
-use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_transport::ApiResult;
@@ -28,10 +28,8 @@ const STREAM_PAGE_SIZE: usize = 1000;
 impl Accounts {
     /// The entries that follow the revision `after`.
     pub async fn audit_after(self: &Arc<Self>, caller: &Caller, after: Revision) -> ApiResult<AuditStreamPage> {
-        let permit = wait_for_turn(&self.audit_reads, caller).await?;
         let records = self.kernel.records(caller);
-        self.blocking(move |_| {
-            let _permit = permit;
+        self.run_job(caller, move |_, _| {
             let (entries, through) = records.audit_log_after(after, STREAM_PAGE_SIZE);
             Ok(AuditStreamPage {
                 entries: entries.iter().map(|entry| describe_change(&records, entry)).collect(),
@@ -59,10 +57,8 @@ impl Accounts {
         } else {
             describe_change_row
         };
-        let permit = wait_for_turn(&self.audit_reads, caller).await?;
         let records = self.kernel.records(caller);
-        self.blocking(move |_| {
-            let _permit = permit;
+        self.run_job(caller, move |_, _| {
             let search = AuditSearch::new(&request.q.unwrap_or_default(), request.lines == Some(false));
             let is_wanted = |entry: &AuditEntry| request.configs != Some(true) || !entry.configs.is_empty();
             let entries = query.search(&records, |entry| is_wanted(entry) && search.matches(&records, entry));

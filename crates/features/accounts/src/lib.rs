@@ -15,8 +15,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use orana_access::{
-    AccessControl, AccessDenied, AccessPolicy, Account, AccountDirectory, AccountKind, Caller, Credentials, FairQueue,
-    Role, RoleBinding, SessionKey, SessionToken, SetupSecret, StreamLimit,
+    AccessControl, AccessDenied, AccessPolicy, Account, AccountDirectory, AccountKind, Caller, Credentials, Role,
+    RoleBinding, SessionKey, SessionToken, SetupSecret, StreamLimit,
 };
 use orana_api::accounts::{
     AddUser, ChangePassword, ChangeUser, ClosedSession, GetSession, ListUsers, LogIn, LogOut, Login, RemoveUser,
@@ -40,8 +40,6 @@ pub struct Accounts {
     access: Arc<AccessControl>,
     /// The data directory, which holds the setup secret.
     directory: PathBuf,
-    /// Describing an entry compares two versions line by line, which can take tens of megabytes.
-    audit_reads: FairQueue,
     /// Open streams of the audit log. Further requests get a 503.
     audit_streams: Arc<StreamLimit>,
 }
@@ -115,7 +113,6 @@ impl Accounts {
             kernel,
             access,
             directory,
-            audit_reads: FairQueue::new(2),
             audit_streams: StreamLimit::new(32),
         });
         accounts.offer_setup();
@@ -141,7 +138,7 @@ impl Accounts {
     pub async fn list_users(self: &Arc<Self>, caller: &Caller, request: ListUsers) -> ApiResult<UserList> {
         let search = request.q.clone();
         let directory = self.access.directory(caller)?;
-        let users = self.blocking(move |_| {
+        let users = self.run_job(caller, move |_, _| {
             let kinds = [AccountKind::User, AccountKind::External].into_iter();
             Ok(Vec::from_iter(
                 kinds.flat_map(|kind| find_accounts(&directory, kind, search.as_deref())),

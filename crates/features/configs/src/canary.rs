@@ -21,6 +21,7 @@ use orana_catalog::{
 };
 use orana_core::audit::AuditEvent;
 use orana_core::{Address, NamespaceId, Timestamp};
+use orana_kernel::Blocking;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{check_masks, mask_reason, sees_config_secrets};
 use orana_state::audit::AuditNote;
@@ -308,6 +309,23 @@ pub(crate) fn describe_each(
     described
 }
 
+/// The warnings about the content of a canary release. With `force`, an invalid rule is one of them. Blocks.
+fn check_content(config: &Config, version: Version, force: bool, caller: &Caller) -> ApiResult<Vec<Message>> {
+    let mut warnings = match validation::check_version(&config.id, &version) {
+        Err(error) if force => vec![error.into_message()],
+        checked => checked?,
+    };
+    if sees_config_secrets(caller, &config.id) {
+        warnings.extend(check_masks(
+            &config.id.display_data_id(),
+            &text_of(config.version()),
+            &version.content.display(),
+        )?);
+        warnings.extend(PlannedWrite::new(config, Some(version)).compare_keys().warnings);
+    }
+    Ok(warnings)
+}
+
 impl Configs {
     /// Lists the clients of all members that follow a configuration.
     pub async fn list_listeners(self: &Arc<Self>, caller: &Caller, request: ListListeners) -> ApiResult<ListenerList> {
@@ -347,23 +365,13 @@ impl Configs {
         let open = open_release(&config);
         let base = open.map(|release| &release.stored.version).or(config.version());
         let version = next_version(base, request.content.into());
-        let mut validation_warnings = match validation::check_version(&id, &version) {
-            Err(error) if request.force => vec![error.into_message()],
-            checked => checked?,
-        };
+        let present = config.clone();
+        let next = version.clone();
+        let checking = self.run_job(caller, move |_, caller| {
+            check_content(&present, next, request.force, caller)
+        });
+        let mut validation_warnings = checking.await?;
         validation_warnings.extend(unmatched_selectors(&audience, &receivers));
-        if sees_config_secrets(caller, &id) {
-            validation_warnings.extend(check_masks(
-                &id.display_data_id(),
-                &text_of(config.version()),
-                &version.content.display(),
-            )?);
-            validation_warnings.extend(
-                PlannedWrite::new(&config, Some(version.clone()))
-                    .compare_keys()
-                    .warnings,
-            );
-        }
 
         let replaced = config.canary_like(&audience).map(|release| &release.audience);
         let mut writes = endings(&config);

@@ -171,7 +171,7 @@ fn change_details(view: &View, caller: &Caller, id: Revision) -> ApiResult<Chang
                 after: made.after,
                 changed: id,
             };
-            write.describe(None, caller)
+            write.describe(caller)
         });
     let timer = DueRevert::all(view.records())
         .into_iter()
@@ -206,7 +206,8 @@ impl Configs {
                 .as_ref()
                 .and_then(|key| view.records().entry::<IdempotencyKey>(&[key]))
             {
-                let details = change_details(&view, caller, earlier.created)?;
+                let id = earlier.created.to_string();
+                let details = self.get_change(caller, GetChange { id }).await?;
                 return Ok(ChangeResult {
                     id: Some(details.entry.id),
                     revision: details.entry.revision,
@@ -222,7 +223,7 @@ impl Configs {
             let book = self.traffic.rule_index(&view).await?;
             let template = request.clone();
             let mut change = self
-                .blocking(move |_| scope.plan(&book, &template, wall_time()))
+                .run_job(caller, move |_, _| scope.plan(&book, &template, wall_time()))
                 .await?;
             if let Some(key) = &key {
                 change
@@ -243,7 +244,9 @@ impl Configs {
     /// Shows one change with its differences.
     pub async fn get_change(self: &Arc<Self>, caller: &Caller, request: GetChange) -> ApiResult<ChangeDetails> {
         let id = parse_change_id(&request.id)?;
-        change_details(&self.kernel.view(caller).await?, caller, id)
+        let view = self.kernel.view(caller).await?;
+        self.run_job(caller, move |_, caller| change_details(&view, caller, id))
+            .await
     }
 
     /// Writes the previous versions again, with their attributes.

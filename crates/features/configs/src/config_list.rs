@@ -121,7 +121,7 @@ impl Configs {
         let view = self.kernel.view(caller).await?;
         let (searched, reader) = (view.clone(), caller.clone());
         let mut list = self
-            .blocking(move |this| this.select_configs(&searched, &reader, &request))
+            .run_job(caller, move |this, _| this.select_configs(&searched, &reader, &request))
             .await?;
         if let Some(details) = &mut list.details {
             details.activity = self.activity_of(&view, caller, &list.configs).await;

@@ -9,7 +9,6 @@ use orana_api::configs::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 use orana_api::{Written, message};
 use orana_catalog::{Access, ConfigId, CorruptRecord, FeatureRecord, Records, View};
 use orana_core::Timestamp;
-use orana_kernel::wait_for_turn;
 use orana_member::wall_time;
 use orana_state::system::RecordRef;
 use orana_state::{Area, CommandAction, Record, RecordWrite};
@@ -145,7 +144,8 @@ impl Configs {
                 ),
             ));
         }
-        let _permit = wait_for_turn(&self.draft_saves, caller).await?;
+        let turn = self.draft_saves.acquire(caller.name().to_owned()).await;
+        let _permit = turn.map_err(ApiError::internal)?;
         check_room(&self.kernel.records(caller), &name)?;
         let write = RecordWrite::new(Area::Drafts, &[&name], Some(data));
         let revision = self

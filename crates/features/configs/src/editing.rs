@@ -11,6 +11,7 @@ use orana_api::configs::{
 use orana_api::{ContentBytes, CurrentContent, Message, Problem, ProblemCode, TextList, message};
 use orana_catalog::{Access, AttributePatch, CatalogError, Config, ConfigId, ConfigPatch, Version, View, text_of};
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_kernel::masking::sees_config_secrets;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 
@@ -146,13 +147,20 @@ impl Configs {
         if !config.exists() {
             return Err(missing(&id));
         }
-        let mut validation_warnings = match config.version() {
-            Some(version) => validation::check_version(&id, version).unwrap_or_else(|error| vec![error.into_message()]),
-            None => vec![message!(
-                ConfigOnlyCanary,
-                "only the clients of a canary release get this configuration"
-            )],
-        };
+        let checked = config.clone();
+        let checking = self.run_job(caller, move |_, _| {
+            let warnings = match checked.version() {
+                Some(version) => {
+                    validation::check_version(&checked.id, version).unwrap_or_else(|error| vec![error.into_message()])
+                }
+                None => vec![message!(
+                    ConfigOnlyCanary,
+                    "only the clients of a canary release get this configuration"
+                )],
+            };
+            Ok((warnings, visible_content(checked.version(), false)))
+        });
+        let (mut validation_warnings, masked_content) = checking.await?;
         validation_warnings.extend(validation::check_encoding(&id, None, config.version()));
         let shown = |version: Option<&Version>| visible_content(version, sees_config_secrets(caller, &id));
         let current = describe_current(&view, &config)?;
@@ -160,8 +168,11 @@ impl Configs {
         let canary = release.map(|release| canary::describe_release(&view, &config, release));
         let rollout = rollout_state(&view, &id)?;
         drop(view);
-        let content = shown(config.version());
-        let masked_content = visible_content(config.version(), false);
+        let content = if sees_config_secrets(caller, &id) {
+            shown(config.version())
+        } else {
+            masked_content.clone()
+        };
         let format = config.version().map_or("", |version| &version.attributes.format);
         let addresses = canary.as_ref().map(|canary| canary.addresses.clone());
         Ok(api::Config {
@@ -191,7 +202,10 @@ impl Configs {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
         let config = view.config(&id)?;
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason.clone());
-        let change = plan_put(&config, request, caller)?;
+        let present = config.clone();
+        let change = self
+            .run_job(caller, move |_, caller| plan_put(&present, request, caller))
+            .await?;
         let change = self.publish(view, caller, change, &options).await?;
         if !options.dry_run
             && let Err(error) = self.discard_draft(caller, &id).await

@@ -58,8 +58,6 @@ pub struct Configs {
     config_tables: ConfigTableCache,
     /// Concurrent saves would all pass the draft quota before the first one is applied.
     draft_saves: FairQueue,
-    /// An import, export, clone or comparison holds several copies of its configs in memory.
-    transfers: FairQueue,
 }
 
 impl Configs {
@@ -70,7 +68,6 @@ impl Configs {
             traffic,
             config_tables: ConfigTableCache::default(),
             draft_saves: FairQueue::new(1),
-            transfers: FairQueue::new(2),
         })
     }
 

@@ -9,10 +9,12 @@ use orana_access::{Caller, random_text};
 use orana_api::changes::{ChangeEffect, ChangeResult, ConfigWrite as DescribedWrite};
 use orana_api::{Message, ProblemCode, TimeSpan, message};
 use orana_catalog::{
-    Access, Audience, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Version, View, text_of,
+    Access, Audience, CatalogError, Config, ConfigId, ConfigPlan, ConfigWrite, MAX_CONFIG_BYTES, Service, Version,
+    View, text_of,
 };
 use orana_core::Revision;
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_kernel::lookup::services_in;
 use orana_kernel::masking::{check_masks, sees_config_secrets};
 use orana_kernel::namespaces::check_not_stray;
@@ -20,7 +22,8 @@ use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Record, RecordWrite};
 use orana_traffic::{
-    DRY_RUN_TIME, RuleComparison, clauses, governs, hidden_application_caution, legacy_rules, warn_of_unknown_methods,
+    DRY_RUN_TIME, RuleComparison, RuleIndex, clauses, governs, hidden_application_caution, legacy_rules,
+    warn_of_unknown_methods,
 };
 use orana_transport::{ApiError, ApiResult};
 
@@ -55,7 +58,7 @@ pub(crate) struct PlannedChange {
     pub(crate) allows_invalid_rules: bool,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct ChangeOptions {
     pub(crate) dry_run: bool,
     pub(crate) revert_after: Option<TimeSpan>,
@@ -120,11 +123,11 @@ impl PlannedWrite {
         !weighted(&self.before).is_subset(&weighted(&self.after))
     }
 
-    /// `written` is the command that has applied it.
-    pub(crate) fn describe(&self, written: Option<Revision>, caller: &Caller) -> DescribedWrite {
+    /// Blocks.
+    pub(crate) fn describe(&self, caller: &Caller) -> DescribedWrite {
         DescribedWrite {
             name: self.id.to_name(),
-            etag: etag(written.unwrap_or(self.changed)),
+            etag: etag(self.changed),
             deleted: self.after.is_none(),
             diff: unified_diff(
                 &text_of(self.before.as_ref()),
@@ -171,6 +174,32 @@ impl PlannedChange {
         }
         plan.change.records.extend(self.records.iter().cloned());
         Ok(())
+    }
+
+    /// Checks permissions and content, and drops the writes that change nothing. Blocks.
+    fn check(&mut self, view: &View, caller: &Caller) -> ApiResult<()> {
+        // A viewer could otherwise guess a masked value by trying content until the diff is empty.
+        if self.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
+            self.writes.retain(PlannedWrite::changes_anything);
+            for write in &self.writes {
+                self.warnings.extend(write.check_masks()?);
+            }
+            // The warnings do not name their config, and an import has a review of its own.
+            if let [only] = &self.writes[..] {
+                self.warnings.extend(only.compare_keys().warnings);
+            }
+        }
+        for write in &self.writes {
+            view.check_config(caller, &write.id, Access::Write)?;
+        }
+        let created = self
+            .writes
+            .iter()
+            .filter(|write| write.before.is_none() && write.after.is_some());
+        for namespace in BTreeSet::from_iter(created.map(|write| &write.id.namespace)) {
+            check_not_stray(view, caller, namespace)?;
+        }
+        self.validate()
     }
 
     /// Checks size and syntax, and collects the warnings.
@@ -230,37 +259,28 @@ impl Configs {
         options: &ChangeOptions,
     ) -> ApiResult<ChangeResult> {
         let bases = Vec::from_iter(change.writes.iter().map(|write| (write.id.clone(), write.changed)));
-        // A viewer could otherwise guess a masked value by trying content until the diff is empty.
-        if change.writes.iter().all(|write| sees_config_secrets(caller, &write.id)) {
-            change.writes.retain(PlannedWrite::changes_anything);
-            for write in &change.writes {
-                change.warnings.extend(write.check_masks()?);
-            }
-            // The warnings do not name their config, and an import has a review of its own.
-            if let [only] = &change.writes[..] {
-                change.warnings.extend(only.compare_keys().warnings);
-            }
-        }
-        for write in &change.writes {
-            view.check_config(caller, &write.id, Access::Write)?;
-        }
-        let created = change
-            .writes
-            .iter()
-            .filter(|write| write.before.is_none() && write.after.is_some());
-        for namespace in BTreeSet::from_iter(created.map(|write| &write.id.namespace)) {
-            check_not_stray(&view, caller, namespace)?;
-        }
-        change.validate()?;
+        let checked_view = view.clone();
+        let checking = self.run_job(caller, move |_, caller| {
+            change.check(&checked_view, caller)?;
+            Ok(change)
+        });
+        let mut change = checking.await?;
         change
             .warnings
             .extend(self.warn_of_used_revisions(&change.writes).await?);
         change.report_canary_releases(&view)?;
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, &view)?;
-        let effect = self.find_effect(&view, &mut change, options).await?;
         let revision = view.records().revision();
-        drop(view);
+        let rules = self.planned_rules(view, &change).await?;
+        let described_options = options.clone();
+        // Everything that can be refused comes before the write.
+        let describing = self.run_job(caller, move |_, caller| {
+            let effect = rules.map(|rules| rules.find_effect(&mut change, &described_options));
+            let writes = Vec::from_iter(change.writes.iter().map(|write| write.describe(caller)));
+            Ok((change, effect.transpose()?, writes))
+        });
+        let (mut change, effect, mut writes) = describing.await?;
 
         let revert_at = options.revert_after.map(|duration| wall_time() + duration.0);
         let mut written = None;
@@ -274,7 +294,9 @@ impl Configs {
                     .push(RevertTimer { due_at }.put(&[&name]).expecting(Revision(0)));
             }
             let note = AuditNote::new(change.event, options.reason.as_deref());
-            written = Some(self.kernel.commit_configs(caller, note, plan).await?);
+            let committed = self.kernel.commit_configs(caller, note, plan).await?;
+            writes.iter_mut().for_each(|write| write.etag = etag(committed));
+            written = Some(committed);
         }
         change.warnings.sort_by(|one, other| one.text.cmp(&other.text));
         change.warnings.dedup();
@@ -283,31 +305,50 @@ impl Configs {
             revision: written.unwrap_or(revision),
             dry_run: options.dry_run,
             revert_at,
-            writes: change
-                .writes
-                .iter()
-                .map(|write| write.describe(written, caller))
-                .collect(),
+            writes,
             effect,
             warnings: change.warnings.iter().map(Message::to_string).collect(),
             validation_warnings: change.warnings,
         })
     }
 
-    /// The effect on the registered consumers; `None` if the change has no rule.
-    async fn find_effect(
-        self: &Arc<Self>,
-        view: &View,
-        change: &mut PlannedChange,
-        options: &ChangeOptions,
-    ) -> ApiResult<Option<ChangeEffect>> {
-        let rules: Vec<&PlannedWrite> = change.writes.iter().filter(|write| write.id.is_rule()).collect();
+    /// Collects what a dry run needs; `None` if the change has no rule.
+    async fn planned_rules(self: &Arc<Self>, view: View, change: &PlannedChange) -> ApiResult<Option<PlannedRules>> {
+        let rules = Vec::from_iter(change.writes.iter().filter(|write| write.id.is_rule()));
         if rules.is_empty() {
             return Ok(None);
         }
-        let book = self.traffic.rule_index(view).await?;
+        let book = self.traffic.rule_index(&view).await?;
+        let mut services = services_in(&view, None);
+        services.retain(|service| rules.iter().any(|rule| governs(&rule.id, service)));
+        let subscribers = self.traffic.subscribing_consumers(&services).await;
+        Ok(Some(PlannedRules {
+            view,
+            book,
+            services,
+            subscribers,
+        }))
+    }
+}
+
+/// The registry that the rules of a change are tried on.
+struct PlannedRules {
+    view: View,
+    book: Arc<RuleIndex>,
+    /// The services that the rules govern.
+    services: Vec<Arc<Service>>,
+    /// For each of `services`, the consumers that only subscribe.
+    subscribers: Vec<BTreeSet<String>>,
+}
+
+impl PlannedRules {
+    /// The effect on the registered consumers. Adds warnings to the change. Blocks.
+    fn find_effect(&self, change: &mut PlannedChange, options: &ChangeOptions) -> ApiResult<ChangeEffect> {
+        let PlannedRules {
+            view, book, services, ..
+        } = self;
+        let rules = Vec::from_iter(change.writes.iter().filter(|write| write.id.is_rule()));
         let mut comparison = RuleComparison::new(options.method.as_deref(), Instant::now() + DRY_RUN_TIME);
-        let services = services_in(view, None);
         for rule in &rules {
             if rule.removes_weights() {
                 change.warnings.push(message!(
@@ -318,13 +359,10 @@ impl Configs {
             let (before, after) = (text_of(rule.before.as_ref()), text_of(rule.after.as_ref()));
             change
                 .warnings
-                .extend(warn_of_unknown_methods(view, &services, &rule.id, &before, &after));
+                .extend(warn_of_unknown_methods(view, services, &rule.id, &before, &after));
         }
-        for service in services {
-            if !rules.iter().any(|rule| governs(&rule.id, &service)) {
-                continue;
-            }
-            change.warnings.extend(hidden_application_caution(&service));
+        for (service, subscribers) in services.iter().zip(&self.subscribers) {
+            change.warnings.extend(hidden_application_caution(service));
             if comparison.is_over() {
                 comparison.skip(service.registered_consumers.len());
                 continue;
@@ -338,14 +376,14 @@ impl Configs {
                     None => present(data_id),
                 }
             };
-            if let Some(routed) = self.traffic.routed_with_subscribers(&book, &service).await {
-                comparison.add(&routed, &present, &planned).await?;
+            if let Some(routed) = book.routed(service, wall_time()) {
+                comparison.add(&routed.with_consumers(subscribers), &present, &planned)?;
             }
         }
         let only_removes = rules
             .iter()
             .all(|rule| content_size(rule.after.as_ref()) < content_size(rule.before.as_ref()));
-        if !comparison.has_effect && !only_removes {
+        if !comparison.has_effect && comparison.is_complete() && !only_removes {
             change.warnings.push(message!(
                 ChangeWithoutEffect,
                 "the providers, weights, timeouts and retries of all registered consumers stay the same"
@@ -357,6 +395,6 @@ impl Configs {
                 "some consumers use `consistenthash`, which ignores weights"
             ));
         }
-        Ok(Some(comparison.into_effect()))
+        Ok(comparison.into_effect())
     }
 }

@@ -57,7 +57,7 @@ impl Configs {
         let view = self.kernel.view(caller).await?;
         let (searched, planner) = (view.clone(), caller.clone());
         let writes = self
-            .blocking(move |_| plan_pruning(&searched, &planner, &unused))
+            .run_job(caller, move |_, _| plan_pruning(&searched, &planner, &unused))
             .await?;
         let event = AuditEvent::ConfigsDeleted(writes.iter().map(|write| write.id.to_name()).collect());
         let options = ChangeOptions::new(request.dry_run, None, request.reason);

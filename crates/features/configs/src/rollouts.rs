@@ -102,8 +102,12 @@ impl Configs {
             && let Some([before, after]) = contents(&view, &id, &open.record)?
         {
             let sees_secrets = sees_config_secrets(caller, &id);
-            details.diff = Some(unified_diff(&before, &after, sees_secrets));
-            details.content = Some(mask_text(&after, sees_secrets).into_owned());
+            let comparing = self.run_job(caller, move |_, _| {
+                details.diff = Some(unified_diff(&before, &after, sees_secrets));
+                details.content = Some(mask_text(&after, sees_secrets).into_owned());
+                Ok(details)
+            });
+            return comparing.await;
         }
         Ok(details)
     }
@@ -111,11 +115,10 @@ impl Configs {
     /// Lists the rollouts that are in progress or have ended in the past week.
     pub async fn list_rollouts(self: &Arc<Self>, caller: &Caller, request: ListRollouts) -> ApiResult<RolloutList> {
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, caller| {
             let namespace = request.namespace.as_ref();
             let mut stored = stored_rollouts(view.records(), namespace);
-            stored.retain(|(id, _)| view.shows_content(&caller, id));
+            stored.retain(|(id, _)| view.shows_content(caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));
             let mut rollouts = Vec::new();
             for (id, _) in stored.iter().take(MAX_LISTED) {

@@ -25,7 +25,7 @@ use orana_api::{ProblemCode, message};
 use orana_catalog::{ConfigId, View};
 use orana_core::NamespaceId;
 use orana_core::audit::AuditEvent;
-use orana_kernel::{Blocking, wait_for_turn};
+use orana_kernel::Blocking;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
@@ -149,14 +149,11 @@ impl Configs {
         caller: &Caller,
         request: ExportConfigs,
     ) -> ApiResult<ExportedConfigs> {
-        let permit = wait_for_turn(&self.transfers, caller).await?;
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
-            let _permit = permit;
+        self.run_job(caller, move |_, caller| {
             let group = request.group.as_deref();
             let namespace = parse_namespace("namespace", &request.namespace)?;
-            let selection = Selection::read(&view, &caller, &namespace, group, &request.configs)?;
+            let selection = Selection::read(&view, caller, &namespace, group, &request.configs)?;
             let exported = files::export(selection, &request, view.revision)?;
             if !request.dry_run {
                 caller.audit(AuditEvent::ConfigsExported {
@@ -180,16 +177,25 @@ impl Configs {
             Some(role) if order.options.dry_run => caller.acting_as(role.min(Role::Reader)),
             _ => caller.clone(),
         };
-        let permit = wait_for_turn(&self.transfers, caller).await?;
+        caller
+            .run_large_request(self.plan_and_write(caller, order, load))
+            .await?
+    }
+
+    async fn plan_and_write(
+        self: &Arc<Self>,
+        caller: &Caller,
+        order: TransferRequest,
+        load: impl FnOnce(&View, &Caller) -> ApiResult<TransferInput> + Send + 'static,
+    ) -> ApiResult<TransferPlan> {
         let view = self.kernel.view(caller).await?;
         let planner = caller.clone();
         let terms = order.terms;
-        // The work keeps the permit, because it goes on if the client leaves.
-        let planned = self.blocking(move |_| {
+        let planned = self.run_job(caller, move |_, _| {
             let plan = plan_transfer(&view, &planner, load(&view, &planner)?, terms)?;
-            Ok((view, plan, permit))
+            Ok((view, plan))
         });
-        let (view, mut plan, _permit) = planned.await?;
+        let (view, mut plan) = planned.await?;
 
         let conflicts = plan.rows.iter().filter(|row| row.status == TransferStatus::Changed);
         let conflicts = conflicts.count();
@@ -231,7 +237,9 @@ impl Configs {
     async fn count_listeners_of(self: &Arc<Self>, caller: &Caller, ids: Vec<ConfigId>) -> ApiResult<Vec<usize>> {
         let view = self.kernel.view(caller).await?;
         let configs = self
-            .blocking(move |_| Ok(ids.iter().map(|id| view.config(id)).collect::<Result<Vec<_>, _>>()?))
+            .run_job(caller, move |_, _| {
+                Ok(ids.iter().map(|id| view.config(id)).collect::<Result<Vec<_>, _>>()?)
+            })
             .await?;
         let listeners = self.kernel.listeners(&Vec::from_iter(&configs)).await;
         Ok(listeners.by_config.iter().map(Vec::len).collect())

@@ -15,6 +15,7 @@ use orana_catalog::{
 };
 use orana_core::Revision;
 use orana_core::audit::AuditEvent;
+use orana_kernel::Blocking;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::masking::{mask_content, mask_text, sees_config_secrets};
 use orana_transport::{ApiError, ApiResult};
@@ -245,13 +246,16 @@ impl Configs {
     pub async fn diff_versions(self: &Arc<Self>, caller: &Caller, request: DiffVersions) -> ApiResult<VersionDiff> {
         let (id, history) = self.read_history(caller, &request.config).await?;
         let with = request.with.unwrap_or(request.number.saturating_sub(1));
-        let before = text_of_entry(find_version(&history, &id, with)?);
-        let after = text_of_entry(find_version(&history, &id, request.number)?);
-        Ok(VersionDiff {
-            version: request.number,
-            with,
-            diff: unified_diff(&before, &after, sees_config_secrets(caller, &id)),
+        self.run_job(caller, move |_, caller| {
+            let before = text_of_entry(find_version(&history, &id, with)?);
+            let after = text_of_entry(find_version(&history, &id, request.number)?);
+            Ok(VersionDiff {
+                version: request.number,
+                with,
+                diff: unified_diff(&before, &after, sees_config_secrets(caller, &id)),
+            })
         })
+        .await
     }
 
     /// Publishes an earlier version again, with its attributes.

@@ -329,11 +329,11 @@ impl Deployments {
             plain_apply_time: self.apply_times.other,
             now: wall_time(),
         };
-        let forecast = self.drain_forecast(view, vec![target.clone()]).await?;
+        let forecast = self.drain_forecast(caller, view, vec![target.clone()]).await?;
         let planned = plan_drain(view, target, &forecast, request, situation);
         let record = planned.map_err(|rejection| reject(caller, &address, rejection))?;
         if !request.force {
-            let stranded = self.stranded_by_rules(view, &forecast).await?;
+            let stranded = self.stranded_by_rules(caller, view, &forecast).await?;
             if !stranded.is_empty() {
                 return Err(reject(caller, &address, DrainRejection::last_instance(stranded)));
             }
@@ -341,28 +341,34 @@ impl Deployments {
         Ok(record)
     }
 
-    async fn drain_forecast(self: &Arc<Self>, view: &View, targets: Vec<DrainTarget>) -> ApiResult<DrainForecast> {
+    async fn drain_forecast(
+        self: &Arc<Self>,
+        caller: &Caller,
+        view: &View,
+        targets: Vec<DrainTarget>,
+    ) -> ApiResult<DrainForecast> {
         let mut links = self.sites.describe_links().await?;
         links.retain(|link| link.state == LinkState::Following);
         let answering: BTreeSet<String> = links.into_iter().map(|link| link.name).collect();
         let view = view.clone();
-        self.blocking(move |_| Ok(DrainForecast::new(&view, targets, &answering)))
+        self.run_job(caller, move |_, _| Ok(DrainForecast::new(&view, targets, &answering)))
             .await
     }
 
     /// The services of which a consumer would have no provider, because rules exclude all others.
-    async fn stranded_by_rules(self: &Arc<Self>, view: &View, forecast: &DrainForecast) -> ApiResult<Vec<String>> {
+    async fn stranded_by_rules(
+        self: &Arc<Self>,
+        caller: &Caller,
+        view: &View,
+        forecast: &DrainForecast,
+    ) -> ApiResult<Vec<String>> {
         let book = self.traffic.rule_index(view).await?;
-        let with_rules: Vec<_> = forecast
+        let with_rules = forecast
             .services
             .iter()
-            .filter(|service| book.revisions_for(service).is_some())
-            .collect();
-        let mut stranded = Vec::new();
-        for service in &with_rules {
-            // Each service gets its share of the time.
-            let deadline = Instant::now() + DRY_RUN_TIME / with_rules.len() as u32;
-            let rules = book.texts(&service.id.namespace);
+            .filter(|service| book.revisions_for(service).is_some());
+        let mut changes = Vec::new();
+        for service in with_rules {
             let now = wall_time();
             let drained = forecast.with_copies(service);
             let Some((mut before, mut after)) = book.routed(service, now).zip(book.routed(drained, now)) else {
@@ -371,17 +377,30 @@ impl Deployments {
             for (routed, provider) in after.providers.iter_mut().zip(drained.providers()) {
                 routed.is_listed &= !forecast.covers(service, provider);
             }
-            for (routed, service) in [(&mut before, &***service), (&mut after, drained)] {
+            for (routed, service) in [(&mut before, &**service), (&mut after, drained)] {
                 // As in the forecast, a mapping alone proves no provider. Anyone can also map an interface to another team.
                 let mapped = routed.providers.iter_mut().skip(service.instances.len());
                 for (routed, provider) in mapped.zip(&service.mapped_providers) {
                     routed.is_listed &= provider.is_confirmed;
                 }
             }
-            if dry_run::strands_consumers(&before, &after, &rules, deadline).await? {
-                stranded.push(service.id.to_string());
-            }
+            changes.push((service.id.clone(), before, after));
         }
-        Ok(stranded)
+        if changes.is_empty() {
+            return Ok(Vec::new());
+        }
+        self.run_job(caller, move |_, _| {
+            let mut stranded = Vec::new();
+            let end = Instant::now() + 2 * DRY_RUN_TIME;
+            for (id, before, after) in changes.iter().take_while(|_| Instant::now() < end) {
+                // Each service gets its share of the time, and may exceed it for its first call.
+                let deadline = Instant::now() + DRY_RUN_TIME / changes.len() as u32;
+                if dry_run::strands_consumers(before, after, &book.texts(&id.namespace), deadline)? {
+                    stranded.push(id.to_string());
+                }
+            }
+            Ok(stranded)
+        })
+        .await
     }
 }

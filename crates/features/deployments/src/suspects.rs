@@ -61,7 +61,7 @@ impl Deployments {
         let view = self.kernel.view(caller).await?;
         let mut services = services_in(&view, request.namespace.as_ref());
         services.retain(|service| may_read_details(service, caller));
-        self.blocking(move |deployments| {
+        self.run_job(caller, move |deployments, _| {
             let words = SearchWords::new(request.q.as_deref());
             let mut suspects = find_suspects(&deployments.kernel.leases(), &services);
             suspects.retain(|suspect| words.occur_in(&suspect.row.service) || words.occur_in(&suspect.row.address));
@@ -106,7 +106,9 @@ impl Deployments {
             namespace: request.namespace.clone(),
         };
         let suspects = self
-            .blocking(move |deployments| Ok(find_suspects(&deployments.kernel.leases(), &services)))
+            .run_job(caller, move |deployments, _| {
+                Ok(find_suspects(&deployments.kernel.leases(), &services))
+            })
             .await?;
         let mut by_lease: BTreeMap<LeaseId, BTreeSet<ServiceDirectory>> = BTreeMap::new();
         let mut released = 0;

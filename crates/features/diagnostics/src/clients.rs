@@ -80,12 +80,11 @@ impl Diagnostics {
         let view = self.kernel.view(caller).await?;
         let settled_revision = self.revision_clock.settled(Instant::now());
         let responses = self.client_reports(scope).await;
-        let caller = caller.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, caller| {
             work(
-                ClientTable::new(responses, settled_revision, &view, &caller),
+                ClientTable::new(responses, settled_revision, &view, caller),
                 &view,
-                &caller,
+                caller,
             )
         })
         .await

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_access::{FairQueue, ProtocolKind, Role, StreamLimit};
+use orana_access::{ProtocolKind, Role, StreamLimit};
 use orana_accounts::Accounts;
 use orana_configs::Configs;
 use orana_deployments::Deployments;
@@ -73,10 +73,6 @@ pub struct Diagnostics {
     pub(crate) evaluations: EvaluationCache,
     pub(crate) health: HealthCache,
     pub(crate) last_changes: Arc<LastChanges>,
-    /// Describing a change compares two versions line by line, which can take tens of megabytes.
-    pub(crate) timeline_reads: FairQueue,
-    /// A survey holds the subscriptions of all clients.
-    pub(crate) survey_builds: FairQueue,
     /// Open streams of operator topics in `/v1/events`. Further requests get a 503.
     pub(crate) topic_streams: Arc<StreamLimit>,
 }
@@ -102,8 +98,6 @@ impl Diagnostics {
             evaluations: EvaluationCache::default(),
             health: HealthCache::default(),
             last_changes: Arc::default(),
-            timeline_reads: FairQueue::new(2),
-            survey_builds: FairQueue::new(2),
             topic_streams: StreamLimit::new(500),
         });
         diagnostics.answer_members();

@@ -60,7 +60,7 @@ impl Diagnostics {
     pub async fn cluster_health(self: &Arc<Self>, caller: &Caller, _: GetClusterHealth) -> ApiResult<ClusterHealth> {
         let members = self.describe_members().await;
         let records = self.kernel.records(caller);
-        let last_backup_at = self.blocking(move |_| Ok(records.last_backup_at())).await?;
+        let last_backup_at = self.run_job(caller, move |_, _| Ok(records.last_backup_at())).await?;
         Ok(ClusterHealth {
             revision: self.kernel.revision(),
             quorum: self.kernel.members().has_quorum(),

@@ -546,8 +546,7 @@ impl Diagnostics {
             ));
         }
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             for protocol in &this.features.accounts.policy().plain_logins {
                 let ports = &this.settings.ports;
                 diagnostics.push(check_plain_logins(*protocol, ports, &state, wall_time()));

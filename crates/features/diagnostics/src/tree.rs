@@ -223,13 +223,12 @@ impl Diagnostics {
     pub async fn list_nodes(self: &Arc<Self>, caller: &Caller, request: ListNodes) -> ApiResult<NodeList> {
         let path = requested_path(request.path.as_deref())?;
         let pages = self.kernel.pages(&request);
-        let caller = caller.clone();
-        self.blocking(move |this| {
-            let records = this.kernel.records(&caller);
+        self.run_job(caller, move |this, caller| {
+            let records = this.kernel.records(caller);
             let state = permissions::tree_of(&records);
-            let parent = open_node(state, &path, &caller)?;
+            let parent = open_node(state, &path, caller)?;
             let words = SearchWords::new(request.q.as_deref());
-            let visible = parent.visible_children(&caller);
+            let visible = parent.visible_children(caller);
             let mut hidden = 0;
             if caller.sees_all_below(PUBLIC_NAMESPACE, &parent.path) {
                 hidden = parent.node.child_count().saturating_sub(visible.len());
@@ -237,14 +236,13 @@ impl Diagnostics {
             let mut children = Vec::new();
             for child in visible {
                 // The search must not find what the mask hides.
-                let name =
-                    permissions::shown_name(&child.name(), sees_node_secrets(&caller, &parent.path)).into_owned();
+                let name = permissions::shown_name(&child.name(), sees_node_secrets(caller, &parent.path)).into_owned();
                 if words.is_empty() || words.occur_in(&percent::decode(&name).unwrap_or(name.as_str().into())) {
                     children.push((name, child));
                 }
             }
             children.sort_by(|(one, _), (other, _)| one.cmp(other));
-            let selected = pages.describing(&children, |(name, child)| parent.describe_child(name, *child, &caller))?;
+            let selected = pages.describing(&children, |(name, child)| parent.describe_child(name, *child, caller))?;
             Ok(NodeList {
                 page: selected.page,
                 hidden,
@@ -258,14 +256,11 @@ impl Diagnostics {
     pub async fn get_node(self: &Arc<Self>, caller: &Caller, request: GetNode) -> ApiResult<Node> {
         let shown = requested_path(request.path.as_deref())?;
         // The members are asked only about a node that the caller may read.
-        let stored = self.blocking({
-            let shown = shown.clone();
-            let caller = caller.clone();
-            move |this| {
-                let records = this.kernel.records(&caller);
-                let state = permissions::tree_of(&records);
-                open_node(state, &shown, &caller).map(|node| node.path)
-            }
+        let wanted = shown.clone();
+        let stored = self.run_job(caller, move |this, caller| {
+            let records = this.kernel.records(caller);
+            let state = permissions::tree_of(&records);
+            open_node(state, &wanted, caller).map(|node| node.path)
         });
         let stored = stored.await?;
         let scope = ClientScope::Nodes(vec![stored.as_str().into(), path::parent(&stored).into()]);

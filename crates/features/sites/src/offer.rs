@@ -157,7 +157,7 @@ impl Sites {
             self.check_offering()?;
             let page = {
                 let view = view.clone();
-                self.blocking(move |sites| Ok(sites.read_page(&view, cursor.as_deref())))
+                self.run_job(caller, move |sites, _| Ok(sites.read_page(&view, cursor.as_deref())))
                     .await?
             };
             self.check_offering()?;

@@ -21,7 +21,6 @@ pub(crate) mod test_calls;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use orana_access::FairQueue;
 use orana_core::Secret;
 use orana_kernel::intervals::CLEANUP_INTERVAL;
 use orana_kernel::{Blocking, Kernel, SystemCaller};
@@ -59,8 +58,6 @@ pub struct Traffic {
     rules: RuleCache,
     statistics: SeriesStore,
     rates: RateCache,
-    /// Keeps many Prometheus servers that poll a large registry from using more than one thread.
-    target_listings: FairQueue,
 }
 
 impl Traffic {
@@ -73,7 +70,6 @@ impl Traffic {
             rules: RuleCache::default(),
             statistics: SeriesStore::open(settings.directory),
             rates: RateCache::default(),
-            target_listings: FairQueue::new(1),
         });
         let members = traffic.kernel.members();
         members.answer(&traffic, |traffic, query: SeriesQuery| {

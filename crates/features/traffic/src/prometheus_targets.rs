@@ -21,8 +21,8 @@ use orana_api::monitor::{ListPrometheusTargets, PrometheusTargetList, Prometheus
 use orana_api::processes::InstanceState;
 use orana_catalog::{Instance, Service, describe_health};
 use orana_core::{NamespaceId, Timestamp};
+use orana_kernel::Blocking;
 use orana_kernel::lookup::{may_read_details, services_in};
-use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_transport::ApiResult;
 
@@ -144,13 +144,10 @@ impl Traffic {
         namespace: Option<NamespaceId>,
         list: impl FnOnce(&ReadableServices) -> PrometheusTargetList + Send + 'static,
     ) -> ApiResult<PrometheusTargetList> {
-        let permit = wait_for_turn(&self.target_listings, caller).await?;
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
-            let _permit = permit;
+        self.run_job(caller, move |_, caller| {
             let mut services = services_in(&view, namespace.as_ref());
-            services.retain(|service| may_read_details(service, &caller));
+            services.retain(|service| may_read_details(service, caller));
             Ok(list(&ReadableServices {
                 services,
                 overrides_acls: caller.overrides_acls(),

@@ -112,6 +112,7 @@ struct CallerState {
     identities: ClientIdentities,
     is_guest: bool,
     is_confined_to_registry: bool,
+    is_system: bool,
 }
 
 impl Caller {
@@ -137,6 +138,7 @@ impl Caller {
                 identities: ClientIdentities::default(),
                 is_guest: false,
                 is_confined_to_registry: false,
+                is_system: true,
             }),
             assumed: Role::Viewer,
         }
@@ -186,6 +188,7 @@ impl Caller {
             state: Arc::new(CallerState {
                 is_guest,
                 is_confined_to_registry,
+                is_system: false,
                 control,
                 origin,
                 bindings,
@@ -317,6 +320,15 @@ impl Caller {
         let is_never_masked =
             self.role() >= Some(Role::Reader) && self.reading_bindings().all(|binding| binding.role >= Role::Reader);
         is_never_masked || is_visible(&self.acting_as(Role::Reader))
+    }
+
+    /// Whether this is a background task of the server.
+    pub(crate) fn is_system(&self) -> bool {
+        self.state.is_system
+    }
+
+    pub(crate) fn control(&self) -> &AccessControl {
+        &self.state.control
     }
 
     /// Whether the client runs on the server host.

@@ -17,6 +17,7 @@ use orana_state::{Command, CommandAction};
 use crate::account::{Account, AccountKind};
 use crate::binding::Role;
 use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
+use crate::executor::Executor;
 use crate::fair_queue::FairQueue;
 use crate::login::{ConfirmedPassword, HashLane};
 use crate::login_limiter::LoginLimiter;
@@ -43,6 +44,7 @@ pub struct AccessControl {
     /// The fingerprints of session tokens with a valid signature. Nacos clients send theirs with each request.
     pub(crate) verified_session_tokens: Mutex<HashSet<String>>,
     pub(crate) hashes: FairQueue<HashLane>,
+    pub(crate) executor: Executor,
     pub(crate) providers: ProviderClients,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
@@ -75,6 +77,7 @@ impl AccessControl {
             confirmed: Mutex::default(),
             verified_session_tokens: Mutex::default(),
             hashes: FairQueue::new(MAX_RUNNING_HASHES),
+            executor: Executor::default(),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),
             rejections: Mutex::new(LogThrottle::with_burst(AUDITED_PER_MINUTE, MINUTE)),

@@ -1,7 +1,7 @@
-//! Runs only a few expensive jobs at a time, such as password hashes or exports, and shares that capacity fairly.
+//! Lets only a few expensive jobs run at a time, such as password hashes or probes, and shares that capacity fairly.
 //!
-//! Jobs wait in lanes, usually one per account, and only the first job of each lane waits for capacity. A job therefore
-//! waits for at most one job of each other lane, however many are queued there. A waiting job belongs to a request, so
+//! Jobs wait in lanes, usually one per account, and only the first jobs of each lane wait for capacity. A job therefore
+//! waits for at most the share of each other lane, however many are queued there. A waiting job belongs to a request, so
 //! the limits for connections and requests bound their number.
 
 use std::collections::HashMap;
@@ -15,6 +15,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// A queue whose lanes are identified by `Lane`.
 pub struct FairQueue<Lane = String> {
     capacity: Arc<Semaphore>,
+    /// How many jobs of one lane may run at the same time.
+    share: usize,
     #[cfg(test)]
     started: std::sync::atomic::AtomicUsize,
     lanes: Mutex<HashMap<Lane, Weak<Semaphore>>>,
@@ -34,9 +36,15 @@ pub struct JobPermit {
 }
 
 impl<Lane: Eq + Hash> FairQueue<Lane> {
-    /// A queue that runs at most `capacity` jobs at a time.
+    /// A queue that runs at most `capacity` jobs at a time, and one of each lane.
     pub fn new(capacity: usize) -> FairQueue<Lane> {
+        FairQueue::with_share(capacity, 1)
+    }
+
+    /// A queue that runs at most `capacity` jobs at a time, and `share` of each lane.
+    pub fn with_share(capacity: usize, share: usize) -> FairQueue<Lane> {
         FairQueue {
+            share,
             capacity: Arc::new(Semaphore::new(capacity)),
             lanes: Mutex::default(),
             #[cfg(test)]
@@ -50,6 +58,14 @@ impl<Lane: Eq + Hash> FairQueue<Lane> {
     /// Never in practice, because the semaphores are not closed.
     pub async fn acquire(&self, lane: Lane) -> io::Result<JobPermit> {
         self.enter(lane).await?.start().await
+    }
+
+    /// Like [`FairQueue::acquire`]; `None` if the job would have to wait.
+    pub fn try_acquire(&self, lane: Lane) -> Option<JobPermit> {
+        Some(JobPermit {
+            _lane: self.gate(lane).try_acquire_owned().ok()?,
+            _capacity: self.capacity.clone().try_acquire_owned().ok()?,
+        })
     }
 
     /// Waits until the earlier jobs of the lane have ended.
@@ -70,7 +86,7 @@ impl<Lane: Eq + Hash> FairQueue<Lane> {
             return gate;
         }
         lanes.retain(|_, gate| gate.strong_count() > 0);
-        let gate = Arc::new(Semaphore::new(1));
+        let gate = Arc::new(Semaphore::new(self.share));
         lanes.insert(lane, Arc::downgrade(&gate));
         gate
     }

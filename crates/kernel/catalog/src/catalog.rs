@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use orana_access::Caller;
+use orana_access::{Caller, JobError};
 use orana_core::Revision;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
@@ -29,8 +29,6 @@ const INDEX_INTERVAL: Duration = Duration::from_millis(50);
 const INDEX_REST_FACTOR: u32 = 9;
 /// Limits the DNS lookups of health checks, because a lookup blocks a thread even after its check has timed out.
 const MAX_CONCURRENT_LOOKUPS: usize = 128;
-/// A search can read the content of every config in a namespace.
-const MAX_CONCURRENT_SEARCHES: usize = 2;
 /// The memory for encoded lists that readers share. A list that does not fit is encoded for each request.
 const LIST_CACHE_BYTES: usize = 32 << 20;
 
@@ -62,7 +60,6 @@ pub struct Catalog {
     fork_changes: watch::Sender<()>,
     pub(crate) lookup_permits: Arc<Semaphore>,
     pub(crate) probe_slots: ProbeSlots,
-    search_permits: Arc<Semaphore>,
 }
 
 /// The party in whose name a write is made.
@@ -99,7 +96,6 @@ impl Catalog {
             fork_changes: watch::Sender::new(()),
             lookup_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LOOKUPS)),
             probe_slots: ProbeSlots::default(),
-            search_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_SEARCHES)),
             member,
             config,
             feed,
@@ -196,25 +192,21 @@ impl Catalog {
     ) -> Result<T, CatalogError> {
         let catalog = self.clone();
         let done = spawn_blocking(move || work(&catalog)).await;
-        done.map_err(|_| CatalogError::Overloaded("shutting down"))
+        done.map_err(|_| JobError::Aborted.into())
     }
 
-    /// Runs an expensive search over a copy of the state on a blocking thread. Waits while too many other searches are
-    /// running on this member.
+    /// Runs a search over a copy of the state, as a [job](Caller::run_job) of the caller.
     ///
     /// # Errors
-    /// The error of `search`, or [`CatalogError::Overloaded`] if the server is shutting down.
-    pub async fn search_blocking<T: Send + 'static>(
-        self: &Arc<Self>,
-        search: impl FnOnce(&State) -> Result<T, CatalogError> + Send + 'static,
+    /// The error of `search`, or [`CatalogError::Overloaded`].
+    pub async fn run_search<T: Send + 'static>(
+        &self,
+        caller: &Caller,
+        search: impl FnOnce(&State, &Caller) -> Result<T, CatalogError> + Send + 'static,
     ) -> Result<T, CatalogError> {
-        // The semaphore is never closed. The thread owns the permit, because it keeps running if the client disconnects.
-        let permit = self.search_permits.clone().acquire_owned().await;
-        let found = self.blocking(move |catalog| {
-            let _permit = permit;
-            search(&catalog.member.clone_state())
-        });
-        found.await?
+        let member = self.member.clone();
+        let searcher = caller.clone();
+        caller.run_job(move || search(&member.clone_state(), &searcher)).await?
     }
 
     /// Applies everything that any member has acknowledged so far. A write that seems to change nothing must not succeed

@@ -1,6 +1,6 @@
 //! Why the catalog rejects a request. Each protocol adapter has one map from these errors to its codes.
 
-use orana_access::AccessDenied;
+use orana_access::{AccessDenied, JobError};
 use orana_member::{MemberError, ShareExceeded};
 use orana_state::{CorruptRecord, RejectionReason};
 
@@ -43,9 +43,9 @@ pub enum CatalogError {
     /// The client has too many subscriptions.
     #[error(transparent)]
     OverShare(#[from] ShareExceeded),
-    /// This member has reached a limit, or it stops.
-    #[error("{0}")]
-    Overloaded(&'static str),
+    /// The request has not had its turn, or the member stops.
+    #[error(transparent)]
+    Overloaded(#[from] JobError),
 }
 
 impl From<MemberError> for CatalogError {

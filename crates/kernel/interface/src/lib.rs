@@ -34,7 +34,7 @@ mod revisions;
 pub mod search_words;
 mod system;
 
-pub use blocking::{Blocking, wait_for_turn};
+pub use blocking::Blocking;
 pub use instances::Leases;
 pub use kernel::{Kernel, KernelSettings, record_change};
 pub use members::Members;

@@ -6,7 +6,7 @@ use axum::Json;
 use axum::extract::rejection::QueryRejection;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use orana_access::{AccessDenied, FailureCause, SsoError};
+use orana_access::{AccessDenied, FailureCause, JobError, SsoError};
 use orana_api::instances::InstanceRequestError;
 use orana_api::{Message, Problem, ProblemCode, message};
 use orana_catalog::{CatalogError, CorruptRecord};
@@ -173,6 +173,15 @@ impl From<SsoError> for ApiError {
             ),
         };
         ApiError::new(code, cause)
+    }
+}
+
+impl From<JobError> for ApiError {
+    fn from(error: JobError) -> ApiError {
+        match error {
+            JobError::Busy => ApiError::unavailable(error.to_string()),
+            JobError::Aborted => ApiError::internal(error),
+        }
     }
 }
 

@@ -21,7 +21,7 @@ use axum::middleware::{self, Next};
 use axum::response::IntoResponse;
 use axum::routing::{MethodRouter, any, get};
 use axum::{Json, Router};
-use orana_access::{AccessDenied, Caller, FairQueue, Role};
+use orana_access::{AccessDenied, Caller, Role};
 use orana_api::Endpoint;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter};
 
@@ -62,7 +62,6 @@ pub struct Routes {
 /// The routes of one port so far, with their description.
 pub struct ApiRouter {
     router: OpenApiRouter,
-    exports: Arc<FairQueue>,
     guard: RequestGuard,
 }
 
@@ -179,11 +178,10 @@ impl Routes {
 }
 
 impl ApiRouter {
-    /// `exports` limits the concurrent exports of all ports, and `guard` belongs to this port.
-    pub fn new(exports: Arc<FairQueue>, guard: RequestGuard) -> ApiRouter {
+    /// `guard` belongs to this port.
+    pub fn new(guard: RequestGuard) -> ApiRouter {
         ApiRouter {
             router: OpenApiRouter::with_openapi(document::frame()),
-            exports,
             guard,
         }
     }
@@ -195,7 +193,6 @@ impl ApiRouter {
             let (schemas, mut paths) = document::describe(&route.spec);
             document::complete(&mut paths, route.spec.access.role());
             let methods = route.into_methods(RouteEnvironment {
-                exports: self.exports.clone(),
                 guard: self.guard.clone(),
                 check: check.cloned(),
             });

@@ -51,7 +51,6 @@ use orana_member::MemberHandle;
 use orana_state::{LeaseId, ServiceDirectory};
 use orana_transport::scheduler::Scheduler;
 use orana_transport::traffic::TrafficCounters;
-use tokio::sync::Semaphore;
 
 use crate::naming::NamingService;
 use connection_table::ConnectionTable;
@@ -62,9 +61,6 @@ pub use listener::{NacosGrpcListener, grpc_address};
 pub(crate) use request::connection_id;
 #[cfg(test)]
 pub(crate) use request::origin_without_port;
-
-/// Limits how many fuzzy watch requests list the names of a namespace at the same time.
-const MAX_CONCURRENT_FUZZY_LISTS: usize = 2;
 
 /// What all connections share.
 pub struct NacosGrpcAdapter {
@@ -78,7 +74,6 @@ pub struct NacosGrpcAdapter {
     previous: PreviousConnections,
     connections: Arc<ConnectionTable>,
     topics: Arc<ServiceTopics>,
-    fuzzy_list_permits: Semaphore,
     /// Of all Nacos clients, also those with HTTP.
     pub traffic: Arc<TrafficCounters>,
 }
@@ -110,7 +105,6 @@ impl NacosGrpcAdapter {
             connections: Arc::new(ConnectionTable::new(member.clone())),
             topics: ServiceTopics::new(catalog.clone(), naming.clone(), scheduler.clone()),
             previous: PreviousConnections::default(),
-            fuzzy_list_permits: Semaphore::new(MAX_CONCURRENT_FUZZY_LISTS),
             traffic: Arc::default(),
             member,
             offers_tls,

@@ -272,6 +272,7 @@ pub enum MessageCode {
     RuleTemplateWarmingUp,
     RuleWeightsReturn,
     RulesContested,
+    RulesTooExpensive,
     SeveralClients,
     SiteDisabled,
     SiteDrained,

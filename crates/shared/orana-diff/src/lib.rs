@@ -9,6 +9,8 @@ use similar::{DiffableStr, MergeResolution, TextDiff, TextMerge};
 
 /// After this time, a diff is still correct but may not be the shortest one.
 const DIFF_TIMEOUT: Duration = Duration::from_millis(100);
+/// The search needs tens of bytes for each line, however short. With more lines, all changes become one hunk.
+const MAX_COMPARED_LINES: usize = 500_000;
 
 /// A run of lines in the result of a [`merge`].
 #[derive(Debug, PartialEq, Eq)]
@@ -33,8 +35,47 @@ pub struct Conflict {
 /// The hunks of a unified diff, as the API returns them; empty if the inputs are equal. The search for the shortest
 /// diff stops after 100 ms, so a server can call this with untrusted content.
 pub fn unified_diff(old: &str, new: &str) -> String {
+    let line_ends = old
+        .bytes()
+        .chain(new.bytes())
+        .filter(|byte| matches!(byte, b'\n' | b'\r'));
+    if line_ends.count() > MAX_COMPARED_LINES {
+        return single_hunk(old, new);
+    }
     let diff = TextDiff::configure().timeout(DIFF_TIMEOUT).diff_lines(old, new);
     diff.unified_diff().missing_newline_hint(false).to_string()
+}
+
+/// Replaces everything between the first and the last changed line. It needs no memory besides its result.
+fn single_hunk(old: &str, new: &str) -> String {
+    fn lines(content: &str) -> impl DoubleEndedIterator<Item = &str> {
+        content.split_inclusive('\n')
+    }
+    fn equal_bytes<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> usize {
+        pairs
+            .take_while(|(old, new)| old == new)
+            .map(|(line, _)| line.len())
+            .sum()
+    }
+    if old == new {
+        return String::new();
+    }
+    let start = equal_bytes(lines(old).zip(lines(new)));
+    let skipped = lines(&old[..start]).count();
+    let [old, new] = [old, new].map(|content| &content[start..]);
+    let end = equal_bytes(lines(old).rev().zip(lines(new).rev()));
+    let [old, new] = [old, new].map(|content| &content[..content.len() - end]);
+    let range = |content: &str| match lines(content).count() {
+        0 => format!("{skipped},0"),
+        count => format!("{},{count}", skipped + 1),
+    };
+    let mut hunk = format!("@@ -{} +{} @@\n", range(old), range(new));
+    for (sign, content) in [("-", old), ("+", new)] {
+        for line in lines(content) {
+            hunk.extend([sign, line.strip_suffix('\n').unwrap_or(line), "\n"]);
+        }
+    }
+    hunk
 }
 
 /// A diff as `diff -u` prints it, including the note about a missing final newline; empty if the inputs are equal.
@@ -96,5 +137,18 @@ mod tests {
     fn equal_inputs_have_an_empty_diff() {
         assert_eq!(unified_diff("a", "a"), "");
         assert_eq!(patch("a", "a", Some(["old", "new"])), "");
+    }
+
+    #[test]
+    fn contents_with_very_many_lines_get_one_hunk() {
+        let blank = "\n".repeat(MAX_COMPARED_LINES);
+        for (old, new, hunk) in [
+            ("a\nb\nc\n", "a\nb\nc\n", ""),
+            ("a\nb\nc\n", "a\nx\nc\n", "@@ -2,1 +2,1 @@\n-b\n+x\n"),
+            ("a\nc\n", "a\nb\nc\n", "@@ -1,0 +2,1 @@\n+b\n"),
+            ("a\nb\nc\n", "x\nb\ny\n", "@@ -1,3 +1,3 @@\n-a\n-b\n-c\n+x\n+b\n+y\n"),
+        ] {
+            assert_eq!(unified_diff(&format!("{old}{blank}"), &format!("{new}{blank}")), hunk);
+        }
     }
 }

@@ -126,4 +126,5 @@ message-quota-exceeded = The namespace <code>{ $namespace }</code> has reached i
 message-outcome-unknown = The change may or may not have been applied. Check the Changes page before you try again.
 message-invalid-change-id = This is not a valid change ID.
 message-rules-contested = Others keep changing these rules. Try again.
+message-rules-too-expensive = The effect of the rules on <code>{ $service }</code> is unknown, because applying them to its providers is too much work. Look for very long rules or provider URLs.
 message-compared-instances = Select 2 to 8 instances.

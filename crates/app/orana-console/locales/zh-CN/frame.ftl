@@ -123,4 +123,5 @@ message-quota-exceeded = 命名空间 <code>{ $namespace }</code> 已达到配�
 message-outcome-unknown = 无法确定变更是否已生效。请先查看变更记录再重试。
 message-invalid-change-id = 这不是有效的变更编号。
 message-rules-contested = 其他人正在修改这些规则，请重试。
+message-rules-too-expensive = 无法确定规则对 <code>{ $service }</code> 的影响：对其提供者应用这些规则的计算量过大。请检查是否有过长的规则或提供者 URL。
 message-compared-instances = 请选择 2 到 8 个实例。

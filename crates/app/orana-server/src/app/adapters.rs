@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use axum::Router;
-use orana_access::{AccessControl, FairQueue, ProtocolKind};
+use orana_access::{AccessControl, ProtocolKind};
 use orana_api::cluster::MemberLoad;
 use orana_backups::BackupScheduler;
 use orana_catalog::Catalog;
@@ -37,8 +37,6 @@ pub(super) struct Adapters {
     eureka: Arc<EurekaAdapter>,
     instances: Arc<InstanceApi>,
     catalog: Arc<Catalog>,
-    /// An export can take hundreds of megabytes, so further exports on any port wait.
-    exports: Arc<FairQueue>,
     config: Arc<ServerConfig>,
     console_port: Option<SocketAddr>,
 }
@@ -134,7 +132,6 @@ impl Adapters {
             eureka,
             instances,
             catalog,
-            exports: Arc::new(FairQueue::new(1)),
             config: config.clone(),
             console_port: HttpPort::address_of(http_ports, ProtocolKind::Http),
         }
@@ -165,8 +162,8 @@ impl Adapters {
     fn api_routes(&self, site: &HttpSite) -> Router {
         let connected = self.connected.clone();
         let read_status: StatusReader = Arc::new(move || status::read(&connected));
-        let api = ApiRouter::new(self.exports.clone(), site.guard.clone())
-            .mount(orana_protocol_http::routes(&self.instances, &read_status), None);
+        let api =
+            ApiRouter::new(site.guard.clone()).mount(orana_protocol_http::routes(&self.instances, &read_status), None);
         let api = self.features.mount(api).finish();
 
         let (connected, catalog, access) = (self.connected.clone(), self.catalog.clone(), self.access.clone());

@@ -164,8 +164,7 @@ impl Configs {
             (None, None) => None,
         };
         let book = self.traffic.rule_index(&view).await?;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             let words = SearchWords::new(request.q.as_deref());
             let is_wanted = |id: &ConfigId| {
                 let governs_any = |scope: &Vec<Arc<Service>>| scope.iter().any(|service| governs(id, service));
@@ -175,7 +174,7 @@ impl Configs {
             let pages = this.kernel.pages(&request);
             let mut selected = pages.describing(&rules, |rule| rule.summarize(&view))?;
             for rule in &mut selected.rows {
-                add_clauses(rule, &book, &view, &caller);
+                add_clauses(rule, &book, &view, caller);
             }
             Ok(RuleList {
                 page: selected.page,

@@ -8,8 +8,8 @@ use orana_access::Caller;
 use orana_api::ContentBytes;
 use orana_api::transfers::{CompareNamespaces, ComparedConfig, ComparisonState, NamespaceComparison};
 use orana_catalog::{Config, ConfigId, MAX_CONFIG_BYTES, View, text_of};
+use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_content, sees_config_secrets};
-use orana_kernel::{Blocking, wait_for_turn};
 use orana_transport::{ApiResult, parse_namespace};
 
 use super::selection::{parse_name, visible_ids};
@@ -97,14 +97,11 @@ impl Configs {
         self.kernel
             .check_namespaces(caller, std::slice::from_ref(&request.with), &[])
             .await?;
-        let permit = wait_for_turn(&self.transfers, caller).await?;
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
-            let _permit = permit;
+        self.run_job(caller, move |_, caller| {
             Ok(NamespaceComparison {
                 revision: view.revision,
-                configs: compare(&view, &caller, &request)?,
+                configs: compare(&view, caller, &request)?,
             })
         })
         .await

@@ -64,12 +64,12 @@ impl Deployments {
             tokio::task::yield_now().await;
         }
         let has_one_target = targets.len() == 1;
-        let mut forecast = self.drain_forecast(&view, targets).await?;
+        let mut forecast = self.drain_forecast(caller, &view, targets).await?;
         forecast.services.retain(|service| is_visible(service));
 
         let mut stranded = Vec::new();
         if has_one_target {
-            stranded = self.stranded_by_rules(&view, &forecast).await?;
+            stranded = self.stranded_by_rules(caller, &view, &forecast).await?;
         }
         let mut rows: Vec<DrainedService> = forecast.services.iter().map(|one| describe(one, &forecast)).collect();
         for row in rows.iter_mut().filter(|row| stranded.contains(&row.id)) {

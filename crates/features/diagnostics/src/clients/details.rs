@@ -163,8 +163,7 @@ impl Diagnostics {
     pub async fn get_client(self: &Arc<Self>, caller: &Caller, request: GetClient) -> ApiResult<ClientDetails> {
         let pages = self.kernel.pages(&request);
         let survey = self.survey(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             let position = match survey.processes_named(&request.id)[..] {
                 [position] => position,
                 [] => return Err(unknown_client(&request.id)),
@@ -177,13 +176,11 @@ impl Diagnostics {
                     )));
                 }
             };
-            let (records, now) = (this.kernel.records(&caller), wall_time());
+            let (records, now) = (this.kernel.records(caller), wall_time());
             let words = SearchWords::new(request.q.as_deref());
             let mut uses = survey.uses(position, |row| words.occur_in(&row.name));
             for client in survey.connections(position) {
-                let owned = client
-                    .lease
-                    .map(|lease| subjects::owned_nodes(&records, lease, &caller));
+                let owned = client.lease.map(|lease| subjects::owned_nodes(&records, lease, caller));
                 let owned = owned.into_iter().flatten().filter(|row| words.occur_in(&row.name));
                 uses.extend(owned.map(|row| ClientUse {
                     connection: client.id(),

@@ -133,7 +133,7 @@ impl Diagnostics {
         let survey = self.survey(caller).await?;
         let unresponsive_members = survey.table.unresponsive_members.join(", ");
         let (client, name) = (request.client.clone(), asked.name.clone());
-        let find_requests = self.blocking(move |_| {
+        let find_requests = self.run_job(caller, move |_, _| {
             let processes = match &client {
                 Some(client) => Some(survey.processes_named(client))
                     .filter(|found| !found.is_empty())
@@ -211,7 +211,7 @@ impl Diagnostics {
         let mut services = ServiceRef::new(&asked.name, &namespace, &asked.group).find_all(view);
         services.retain(|service| service.provider_count() > 0 && may_read_details(service, caller));
         if !services.is_empty() {
-            let reasons = self.describe_availability(view, services).await?;
+            let reasons = self.describe_availability(caller, view, services).await?;
             return Ok(Verdict {
                 resolves: reasons.iter().any(|(is_available, _)| *is_available),
                 reasons: reasons.into_iter().flat_map(|(_, reasons)| reasons).collect(),
@@ -219,7 +219,7 @@ impl Diagnostics {
         }
         let departures = self.last_departures(caller, asked.readings().iter()).await;
         let view = view.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, _| {
             if let Some(id) = asked.find_config(&view) {
                 let mut verdict = Verdict::new(true, message!(ExplainConfigExists, "`{id}` exists", id = id));
                 if view.config(&id).is_ok_and(|config| !config.canary.is_empty()) {

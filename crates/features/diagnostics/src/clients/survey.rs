@@ -11,10 +11,10 @@ use orana_access::Caller;
 use orana_api::diagnosis::NearMatch;
 use orana_catalog::{ClientScope, Instance, Namespace, Records, ServiceId, View};
 use orana_core::{Revision, Timestamp};
+use orana_kernel::SystemCaller;
 use orana_kernel::events::{EventQuery, REMOVALS};
 use orana_kernel::fair_share::{Charge, take_turns};
 use orana_kernel::reuse::reuse_time;
-use orana_kernel::{SystemCaller, wait_for_turn};
 use orana_member::panic_policy::Mutex;
 use orana_transport::ApiResult;
 
@@ -257,13 +257,17 @@ impl Diagnostics {
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
         }
-        let permit = wait_for_turn(&self.survey_builds, caller).await?;
+        // A survey holds the subscriptions of all clients.
+        caller.run_large_request(self.build_survey(caller)).await?
+    }
+
+    async fn build_survey(self: &Arc<Self>, caller: &Caller) -> ApiResult<Arc<ClientSurvey>> {
+        // An earlier request may have built one while this one waited.
         if let Some(survey) = self.surveys.find(caller, Instant::now()) {
             return Ok(survey);
         }
-        // The permit stays with the work, which goes on if the request is canceled.
-        let build = move |table, view: &View, _: &Caller| Ok((ClientSurvey::new(table, view)?, view.clone(), permit));
-        let (mut survey, view, _permit) = self.with_clients(caller, ClientScope::All, build).await?;
+        let build = move |table, view: &View, _: &Caller| Ok((ClientSurvey::new(table, view)?, view.clone()));
+        let (mut survey, view) = self.with_clients(caller, ClientScope::All, build).await?;
 
         let requested = Vec::from_iter(survey.mistakes.iter().map(|one| (&one.requested, one.process)));
         let requested = survey.in_turns(requested, view.records());

@@ -13,10 +13,10 @@ use orana_catalog::{Records, configs_of};
 use orana_configs::{AuditSearch, describe_change_row};
 use orana_core::Revision;
 use orana_core::audit::{AuditCategory, AuditEvent};
+use orana_kernel::Blocking;
 use orana_kernel::audit::AuditQuery;
 use orana_kernel::events::{DeliveryRecord, EventQuery};
 use orana_kernel::search_words::SearchWords;
-use orana_kernel::{Blocking, wait_for_turn};
 use orana_member::wall_time;
 use orana_state::InstanceEvent;
 use orana_state::audit::AuditEntry;
@@ -164,6 +164,10 @@ fn add_deliveries(events: &mut [TimelineEvent], records: &[DeliveryRecord]) {
 impl Diagnostics {
     /// Lists the newest events of all types.
     pub async fn timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> ApiResult<Timeline> {
+        caller.run_large_request(self.collect_timeline(caller, request)).await?
+    }
+
+    async fn collect_timeline(self: &Arc<Self>, caller: &Caller, request: GetTimeline) -> ApiResult<Timeline> {
         let pages = self.kernel.pages(&request);
         let limit = pages.size()?;
         let now = wall_time();
@@ -172,7 +176,6 @@ impl Diagnostics {
         let text = request.q.unwrap_or_default();
         let (wanted_type, only_problems) = (request.event_type, request.problems);
         let has_type = move |event_type| wanted_type.is_none_or(|wanted| wanted == event_type);
-        let permit = wait_for_turn(&self.timeline_reads, caller).await?;
 
         let mut events = Vec::new();
         let mut unresponsive_members = BTreeSet::new();
@@ -211,8 +214,7 @@ impl Diagnostics {
             limit: if only_problems { 0 } else { limit },
         };
         let records = self.kernel.records(caller);
-        let changes = self.blocking(move |_| {
-            let _permit = permit;
+        let changes = self.run_job(caller, move |_, _| {
             let search = AuditSearch::new(&text, true);
             let entries = changes.search(&records, |entry| {
                 type_of_change(entry).is_some_and(has_type) && search.matches(&records, entry)

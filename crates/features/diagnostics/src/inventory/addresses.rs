@@ -25,7 +25,7 @@ impl Diagnostics {
                 && words.occur_in(&service.id.to_string())
         });
         let standings = self
-            .shared_health(&self.features.traffic.rule_index(&view).await?, services)
+            .shared_health(caller, &self.features.traffic.rule_index(&view).await?, services)
             .await?;
         let drains = self
             .features

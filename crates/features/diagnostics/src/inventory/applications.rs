@@ -195,7 +195,7 @@ impl Diagnostics {
     ) -> ApiResult<ApplicationList> {
         let services = services_in(&self.kernel.view(caller).await?, request.namespace.as_ref());
         let rates = CallRates::read(&self.features.traffic, GroupBy::Application).await;
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, _| {
             let words = SearchWords::new(request.q.as_deref());
             let mut found = Vec::from_iter(summarize(&services));
             found.retain(|(key, summary)| {
@@ -232,11 +232,10 @@ impl Diagnostics {
             .standings_of_application(caller, &request.name, request.namespace.as_ref())
             .await?;
         let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             let name = request.name.as_str();
             let services = standings.iter().map(|service_health| &service_health.service);
-            let readable = services.clone().filter(|service| may_read_details(service, &caller));
+            let readable = services.clone().filter(|service| may_read_details(service, caller));
             let summaries = summarize_some(readable, |other| other == name);
 
             let words = SearchWords::new(request.q.as_deref());
@@ -317,7 +316,7 @@ impl Diagnostics {
         let view = self.kernel.view(caller).await?;
         let book = self.features.traffic.rule_index(&view).await?;
         let services = self.services_around(&view, name, namespace).await;
-        let mut standings = self.shared_health(&book, services).await?;
+        let mut standings = self.shared_health(caller, &book, services).await?;
         standings.retain(|service_health| service_health.involves(name));
         if standings.is_empty() {
             return Err(ApiError::not_found(message!(

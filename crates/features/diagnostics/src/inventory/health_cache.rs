@@ -10,13 +10,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use ahash::RandomState;
+use orana_access::Caller;
 use orana_catalog::{Service, ServiceId};
 use orana_kernel::Blocking;
 use orana_kernel::reuse::{MAX_REUSE_TIME, MIN_SHARED_ITEMS, reuse_time};
 use orana_member::panic_policy::Mutex;
 use orana_traffic::{RuleIndex, RuleRevisions};
 use orana_transport::ApiResult;
-use tokio::sync::Semaphore;
 
 use super::service_health::ServiceHealth;
 use crate::Diagnostics;
@@ -24,10 +24,9 @@ use crate::Diagnostics;
 /// The health of further services is computed for each request.
 const MAX_ENTRIES: usize = 100_000;
 
+#[derive(Default)]
 pub(crate) struct HealthCache {
     entries: Mutex<HashMap<ServiceId, Arc<CachedHealth>, RandomState>>,
-    /// Lets one request at a time compute many services, so that concurrent viewers find its results.
-    bulk_permit: Semaphore,
 }
 
 struct CachedHealth {
@@ -35,15 +34,6 @@ struct CachedHealth {
     rules: Option<RuleRevisions>,
     /// When the members were asked for the subscribers.
     read_at: Instant,
-}
-
-impl Default for HealthCache {
-    fn default() -> HealthCache {
-        HealthCache {
-            entries: Mutex::default(),
-            bulk_permit: Semaphore::new(1),
-        }
-    }
 }
 
 impl CachedHealth {
@@ -98,6 +88,7 @@ impl Diagnostics {
     /// subscribers can be a few seconds old.
     pub(super) async fn shared_health(
         self: &Arc<Self>,
+        caller: &Caller,
         book: &Arc<RuleIndex>,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
@@ -106,23 +97,32 @@ impl Diagnostics {
         let find = || {
             let book = book.clone();
             let services = services.clone();
-            self.blocking(move |this| Ok(this.health.find(&book, &services, now)))
+            self.run_job(caller, move |this, _| Ok(this.health.find(&book, &services, now)))
         };
-        let mut found = find().await?;
-        let mut _permit = None;
-        if found.iter().filter(|health| health.is_none()).count() >= MIN_SHARED_ITEMS {
-            // The semaphore is never closed.
-            _permit = self.health.bulk_permit.acquire().await.ok();
-            found = find().await?;
+        let found = find().await?;
+        if found.iter().filter(|health| health.is_none()).count() < MIN_SHARED_ITEMS {
+            return self.complete_health(caller, book, &services, found).await;
         }
+        // Earlier requests may compute them while this one waits.
+        let computing = async { self.complete_health(caller, book, &services, find().await?).await };
+        caller.run_large_request(computing).await?
+    }
 
+    /// Computes the health of the services for which `found` has none.
+    async fn complete_health(
+        self: &Arc<Self>,
+        caller: &Caller,
+        book: &Arc<RuleIndex>,
+        services: &[Arc<Service>],
+        found: Vec<Option<Arc<ServiceHealth>>>,
+    ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
         let mut missing = Vec::new();
         for (service, health) in services.iter().zip(&found) {
             if health.is_none() {
                 missing.push(service.clone());
             }
         }
-        let mut computed = self.compute_health(book, missing).await?.into_iter();
+        let mut computed = self.compute_health(caller, book, missing).await?.into_iter();
         let complete = found.into_iter().map(|health| health.or_else(|| computed.next()));
         Ok(complete.flatten().collect())
     }

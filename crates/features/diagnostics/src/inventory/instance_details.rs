@@ -155,7 +155,7 @@ impl Diagnostics {
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
         let service = find_service(&view, caller, wanted)?;
         let provider = provider_at(&service, &address)?;
-        let service_health = self.service_health(&view, service.clone()).await?;
+        let service_health = self.service_health(caller, &view, service.clone()).await?;
         let drains = self
             .features
             .deployments

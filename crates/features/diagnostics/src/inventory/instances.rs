@@ -78,8 +78,7 @@ impl Diagnostics {
             .find_service_health(caller, ServiceRef::new(&request.id, &request.namespace, &request.group))
             .await?;
         let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             let words = SearchWords::new(request.q.as_deref());
             let mut providers: Vec<&Instance> = service_health.service.providers().collect();
             providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
@@ -90,7 +89,7 @@ impl Diagnostics {
             let now = wall_time();
             let selected = this.kernel.pages(&request).describing(&providers, |provider| {
                 let rule = service_health.disabling_rule(provider);
-                describe(&service_health.service, provider, rule, &caller, &rates, now)
+                describe(&service_health.service, provider, rule, caller, &rates, now)
             })?;
             Ok(ServiceInstanceList {
                 page: selected.page,
@@ -104,7 +103,9 @@ impl Diagnostics {
     pub async fn list_consumers(self: &Arc<Self>, caller: &Caller, request: ListConsumers) -> ApiResult<ConsumerList> {
         let view = self.kernel.view(caller).await?;
         let wanted = ServiceRef::new(&request.id, &request.namespace, &request.group);
-        let service_health = self.current_health(&view, find_service(&view, caller, wanted)?).await?;
+        let service_health = self
+            .current_health(caller, &view, find_service(&view, caller, wanted)?)
+            .await?;
         let service = &service_health.service;
         let words = SearchWords::new(request.q.as_deref());
         let has_words = |row: &Consumer| {
@@ -170,7 +171,7 @@ impl Diagnostics {
         let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
         let view = self.kernel.view(caller).await?;
         if let Ok(current) = find_service(&view, caller, wanted) {
-            let health = self.service_health(&view, current).await?;
+            let health = self.service_health(caller, &view, current).await?;
             if let Ok(changed) = provider_at(&health.service, &address) {
                 let rule = health.disabling_rule(changed);
                 return Ok(describe(&health.service, changed, rule, caller, &rates, wall_time()));
@@ -188,7 +189,7 @@ impl Diagnostics {
     ) -> ApiResult<Arc<ServiceHealth>> {
         let view = self.kernel.view(caller).await?;
         let service = find_service(&view, caller, wanted)?;
-        self.service_health(&view, service).await
+        self.service_health(caller, &view, service).await
     }
 }
 

@@ -61,14 +61,13 @@ impl Diagnostics {
         request: ListNamespaces,
     ) -> ApiResult<NamespaceList> {
         let view = self.kernel.view(caller).await?;
-        let caller = caller.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, caller| {
             Ok(NamespaceList {
                 revision: view.revision,
                 namespaces: if request.brief {
-                    visible_namespaces(&view, &caller)?
+                    visible_namespaces(&view, caller)?
                 } else {
-                    count_contents(&view, &caller)?
+                    count_contents(&view, caller)?
                 },
             })
         })

@@ -22,8 +22,7 @@ impl Diagnostics {
     /// Shows totals, and the problems that need an operator.
     pub async fn overview(self: &Arc<Self>, caller: &Caller, request: GetOverview) -> ApiResult<Overview> {
         let report = self.problem_report(caller, request.namespace.clone()).await?;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
             let records = report.view.records();
             let is_readable = |namespace: &&str| !caller.is_guest() && caller.sees_all_below(namespace, "/");
             let trend = request.namespace.as_deref().filter(is_readable).map(|namespace| {

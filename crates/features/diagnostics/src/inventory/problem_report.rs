@@ -193,7 +193,7 @@ impl Diagnostics {
             ..recent_losses(now)
         };
         let (services, departures, losses, expiries, of_server, error_jumps) = tokio::join!(
-            self.shared_health(&book, services_in(&view, namespace.as_ref())),
+            self.shared_health(caller, &book, services_in(&view, namespace.as_ref())),
             self.kernel.search_events(caller, departures),
             self.kernel.search_events(caller, losses),
             Box::pin(self.kernel.search_events(caller, expiries)),
@@ -213,8 +213,7 @@ impl Diagnostics {
         } else {
             Some(Box::pin(self.survey(caller)).await?)
         };
-        let caller = caller.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, caller| {
             let records = view.records();
             let namespace = namespace.as_ref();
             let (drains, corrupt_drains) = visible_drains(view.records(), namespace);
@@ -227,7 +226,7 @@ impl Diagnostics {
                 |rule| rule.author(&view).as_deref().map(AccountId::new),
             );
             let mut of_clients = Vec::from_iter(survey.iter().flat_map(|survey| survey.problems(None, now)));
-            of_clients.extend(stray_namespace_problems(&view, &caller)?);
+            of_clients.extend(stray_namespace_problems(&view, caller)?);
             let is_in_namespace =
                 |problem: &OpenProblem| namespace.is_none_or(|name| problem.namespaces == std::slice::from_ref(name));
             of_clients.retain(is_in_namespace);
@@ -266,7 +265,7 @@ impl Diagnostics {
                 sources.corrupt = [book.corrupt(), &corrupt_drains].concat();
             }
             let (mut found, omitted) = find_problems(&sources);
-            hide_protected_causes(&mut found, &services, &caller);
+            hide_protected_causes(&mut found, &services, caller);
             let all = complete_problems(found, records, now);
             let (muted, separate): (Vec<_>, Vec<_>) = all.into_iter().partition(|problem| problem.mute.is_some());
             let open = complete_problems(join_losses(separate.clone(), &sources), records, now);
@@ -323,7 +322,7 @@ impl Diagnostics {
     /// The state of the services that the caller may see, and its problems.
     pub async fn service_metrics(self: &Arc<Self>, caller: &Caller) -> ApiResult<ServiceMetrics> {
         let report = self.problem_report(caller, None).await?;
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, _| {
             use OpenProblemKind::{Blocked, NoProvider, NoneServing};
             let down = report.separate.iter();
             let down = down.filter(|problem| matches!(problem.kind, NoProvider | NoneServing | Blocked));

@@ -167,7 +167,7 @@ impl Diagnostics {
         let matching_services = found.len();
         let first = found.into_iter().take(MAX_SERVICE_HITS).cloned().collect();
         let book = self.features.traffic.rule_index(&view).await?;
-        let mut first = self.shared_health(&book, first).await?;
+        let mut first = self.shared_health(caller, &book, first).await?;
         self.mark_crashed(caller, view.records(), &mut first).await;
         for service_health in first {
             let id = &service_health.service.id;
@@ -190,7 +190,7 @@ impl Diagnostics {
         }
 
         let revision = view.revision;
-        let details = self.blocking(move |_| Ok(detail_hits(&view, &readable, &text)));
+        let details = self.run_job(caller, move |_, _| Ok(detail_hits(&view, &readable, &text)));
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,
@@ -205,7 +205,7 @@ impl Diagnostics {
         }
         let survey = self.survey(caller).await?;
         let (words, namespace) = (SearchWords::new(Some(&request.q)), request.namespace.clone());
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, _| {
             let found = survey.search(&words, namespace.as_ref(), MAX_HITS).into_iter();
             let hits = found.map(|process| SearchHit {
                 namespace: process.namespace,

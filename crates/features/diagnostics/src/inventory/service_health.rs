@@ -3,13 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use orana_access::Caller;
 use orana_api::services::{BlockingRule, ServiceState};
 use orana_api::{Message, message};
 use orana_catalog::{Consumer, DisabledCause, Health, Instance, Service, ServiceId, Subscriber, View};
 use orana_core::{Revision, Timestamp};
 use orana_kernel::Blocking;
+use orana_kernel::fair_share::turn_order;
 use orana_kernel::paging::MAX_LISTED;
 use orana_member::panic_policy::Mutex;
 use orana_member::wall_time;
@@ -22,8 +24,6 @@ use orana_transport::{ApiError, ApiResult};
 use super::problems::why_none_serves;
 use crate::Diagnostics;
 
-/// The time for the consumers of one service. Those that are not tried count as not blocked.
-const EVALUATION_TIME: Duration = Duration::from_secs(1);
 /// At this size, the cache starts again.
 const MAX_EVALUATIONS: usize = 50_000;
 
@@ -137,7 +137,7 @@ impl ServiceHealth {
             consumers: consumers.len(),
             has_only_zero_weights: serving == 0 && service.providers().any(is_last_resort),
             has_blocked_consumers: !evaluation.blocked.is_empty(),
-            has_untried_rules: evaluation.is_pending,
+            has_untried_rules: evaluation.is_unknown,
             has_only_hidden_applications: service.has_only_hidden_applications(),
         };
         ServiceHealth {
@@ -207,7 +207,7 @@ fn evaluation_name(consumer: &Consumer<'_>) -> String {
 impl EvaluationCache {
     /// Services whose rules cannot exclude a provider cost nothing. After `deadline`, a service keeps its previous verdict, and the next
     /// request goes on.
-    async fn evaluation(
+    fn evaluation(
         &self,
         book: &RuleIndex,
         service: &Service,
@@ -235,7 +235,7 @@ impl EvaluationCache {
             }
             None if is_late => {
                 return Ok(Arc::new(RuleEvaluation {
-                    is_pending: true,
+                    is_unknown: true,
                     ..RuleEvaluation::default()
                 }));
             }
@@ -246,7 +246,7 @@ impl EvaluationCache {
         };
         let texts = book.texts(&service.id.namespace);
         let routed = routed.with_consumers(&unresponsive_consumers);
-        let mut evaluation = dry_run::evaluate(&routed, &texts, Instant::now() + EVALUATION_TIME).await?;
+        let mut evaluation = dry_run::evaluate(&routed, &texts)?;
         evaluation.cause = evaluation
             .main_rule()
             .map(|rule| ServiceClauses::read(book, &service.id.namespace, &routed).blocking_rule(rule));
@@ -272,6 +272,7 @@ impl Diagnostics {
     /// Asks all members for the subscribers of these services, applies the rules, and shares the results.
     pub(super) async fn compute_health(
         self: &Arc<Self>,
+        caller: &Caller,
         book: &Arc<RuleIndex>,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<Arc<ServiceHealth>>> {
@@ -279,7 +280,6 @@ impl Diagnostics {
             return Ok(Vec::new());
         }
         let read_at = Instant::now();
-        // The versions of an interface share their directory.
         // The versions and groups of a Dubbo interface share one directory, which is queried once.
         let by_directory = BTreeMap::from_iter(
             services
@@ -291,32 +291,27 @@ impl Diagnostics {
             .kernel
             .subscribers(Vec::from_iter(by_directory.into_values()), Revision::ZERO)
             .await;
-        let deadline = Instant::now() + DRY_RUN_TIME;
-        let mut evaluated = Vec::with_capacity(services.len());
-        for service in services {
-            let position = directories.binary_search(service.id.directory()).ok();
-            let subscribers = position.and_then(|position| report.by_directory.get(position));
-            let subscribers = subscribers.cloned().unwrap_or_default();
-            let evaluation = self
-                .evaluations
-                .evaluation(book, &service, &subscribers, deadline)
-                .await?;
-            // After the deadline a verdict may be outdated, and the next request has to finish the work.
-            let is_final = Instant::now() <= deadline;
-            evaluated.push((service, subscribers, evaluation, is_final));
-        }
         let book = book.clone();
-        self.blocking(move |this| {
-            let mut computed = Vec::with_capacity(evaluated.len());
-            for (service, subscribers, evaluation, is_final) in evaluated {
-                let rule_keys = book.keys_for(&service);
-                let health = Arc::new(ServiceHealth::new(service, subscribers, rule_keys, evaluation));
-                if is_final || book.revisions_for(&health.service).is_none() {
+        self.run_job(caller, move |this, _| {
+            let deadline = Instant::now() + DRY_RUN_TIME;
+            let mut computed = BTreeMap::new();
+            // Namespaces take turns, so that the expensive services of one cannot use up the time of the others.
+            for number in turn_order(0..services.len(), |number| (&services[number].id.namespace, 1)) {
+                let service = &services[number];
+                let position = directories.binary_search(service.id.directory()).ok();
+                let subscribers = position.and_then(|position| report.by_directory.get(position));
+                let subscribers = subscribers.cloned().unwrap_or_default();
+                // After the deadline a verdict may be outdated, and the next request has to finish the work.
+                let evaluation = this.evaluations.evaluation(&book, service, &subscribers, deadline)?;
+                let is_final = Instant::now() <= deadline;
+                let rule_keys = book.keys_for(service);
+                let health = Arc::new(ServiceHealth::new(service.clone(), subscribers, rule_keys, evaluation));
+                if is_final || book.revisions_for(service).is_none() {
                     this.health.insert(&book, &health, read_at);
                 }
-                computed.push(health);
+                computed.insert(number, health);
             }
-            Ok(computed)
+            Ok(computed.into_values().collect())
         })
         .await
     }
@@ -324,16 +319,18 @@ impl Diagnostics {
     /// [`Diagnostics::shared_health`] of one service.
     pub(super) async fn service_health(
         self: &Arc<Self>,
+        caller: &Caller,
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
         let book = self.features.traffic.rule_index(view).await?;
-        only_health(self.shared_health(&book, vec![service]).await?)
+        only_health(self.shared_health(caller, &book, vec![service]).await?)
     }
 
     /// For each service, whether its consumers get a provider, and the sentences that say so.
     pub(crate) async fn describe_availability(
         self: &Arc<Self>,
+        caller: &Caller,
         view: &View,
         services: Vec<Arc<Service>>,
     ) -> ApiResult<Vec<(bool, Vec<Message>)>> {
@@ -363,7 +360,7 @@ impl Diagnostics {
             (!health.is_failing(), reasons)
         };
         Ok(self
-            .shared_health(&book, services)
+            .shared_health(caller, &book, services)
             .await?
             .iter()
             .map(describe)
@@ -373,11 +370,12 @@ impl Diagnostics {
     /// The health of one service with its present subscribers, for a page that shows which list each of them has.
     pub(super) async fn current_health(
         self: &Arc<Self>,
+        caller: &Caller,
         view: &View,
         service: Arc<Service>,
     ) -> ApiResult<Arc<ServiceHealth>> {
         let book = self.features.traffic.rule_index(view).await?;
-        only_health(self.compute_health(&book, vec![service]).await?)
+        only_health(self.compute_health(caller, &book, vec![service]).await?)
     }
 }
 

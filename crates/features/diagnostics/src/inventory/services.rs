@@ -205,7 +205,7 @@ impl Diagnostics {
         if !has_filter && request.sort.is_none() && !found.is_empty() {
             // Only the services on the page need their subscribers and rules.
             let selected = pages.cut(found)?;
-            let mut standings = self.shared_health(&book, selected.rows).await?;
+            let mut standings = self.shared_health(caller, &book, selected.rows).await?;
             self.mark_crashed(caller, view.records(), &mut standings).await;
             let services = standings
                 .iter()
@@ -218,10 +218,9 @@ impl Diagnostics {
                 totals: None,
             });
         }
-        let mut standings = self.shared_health(&book, found).await?;
+        let mut standings = self.shared_health(caller, &book, found).await?;
         self.mark_crashed(caller, view.records(), &mut standings).await;
-        let caller = caller.clone();
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, caller| {
             let is_worst_first = request.sort.as_deref() == Some(WORST_FIRST);
             let totals = has_totals.then(|| totals(&standings, &rates));
             retain_wanted(&mut standings, &view, &request, &rates);
@@ -236,7 +235,7 @@ impl Diagnostics {
             let selected = pages.describing_with_keys(
                 &standings,
                 |service_health, field| sort_key(service_health, field, &rates),
-                |service_health| describe(service_health, &caller, &rates),
+                |service_health| describe(service_health, caller, &rates),
             )?;
             let failed_search = request.q.filter(|_| standings.is_empty());
             Ok(ServiceList {
@@ -258,7 +257,7 @@ impl Diagnostics {
             caller,
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
-        let mut service_health = self.service_health(&view, service.clone()).await?;
+        let mut service_health = self.service_health(caller, &view, service.clone()).await?;
         self.mark_crashed(caller, view.records(), std::slice::from_mut(&mut service_health))
             .await;
         let rates = CallRates::read(&self.features.traffic, GroupBy::Service).await;

@@ -17,6 +17,7 @@ use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::is_secret_entry;
 use orana_member::wall_time;
+use orana_traffic::dry_run::too_expensive;
 use orana_traffic::{
     CallRates, CallTotals, GroupBy, RoutedShare, ServiceClauses, cautions, routed_shares, unresponsive_consumers,
 };
@@ -199,41 +200,43 @@ impl Diagnostics {
         let service = find_service(&view, caller, wanted)?;
         let namespace = service.id.namespace.clone();
         let book = self.features.traffic.rule_index(&view).await?;
-        let service_health = self.service_health(&view, service.clone()).await?;
+        let service_health = self.service_health(caller, &view, service.clone()).await?;
         let mut callees = self
             .possible_callees(&view, &service.provided_by, Some(&namespace))
             .await;
         callees.retain(|other| other.id != service.id);
-        let mut standings = self.shared_health(&book, callees).await?;
+        let mut standings = self.shared_health(caller, &book, callees).await?;
 
         let mut traffic = ServiceTraffic {
             revision: view.revision,
             ..ServiceTraffic::default()
         };
-        let mut of_rules = None;
-        let mut weighted = BTreeSet::new();
-        if let Some(routed) = book.routed(&service, wall_time()) {
-            let mut routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
-            let has_tags = routed
-                .providers
-                .iter()
-                .any(|provider| provider.url.parameter("dubbo.tag").is_some());
-            if book.revisions_for(&service).is_none() && !has_tags {
-                let step = routed.consumers.len().div_ceil(MAX_SAMPLED_CONSUMERS).max(1);
-                routed.consumers = routed.consumers.into_iter().step_by(step).collect();
-            }
-            let texts = book.texts(&namespace);
-            of_rules = Some(routed_shares(&routed, &texts, Instant::now() + SHARE_TIME).await?);
-            let clauses = ServiceClauses::read(&book, &namespace, &routed);
-            traffic.url_rules = clauses.of_urls();
-            for address in clauses.weighted_addresses() {
-                weighted.insert(Address::parse(&address).to_string());
-            }
-        }
         let by_service = CallRates::read(&self.features.traffic, GroupBy::Service).await;
         let by_caller = CallRates::read(&self.features.traffic, GroupBy::CallerAndService).await;
-        let caller = caller.clone();
-        self.blocking(move |this| {
+        self.run_job(caller, move |this, caller| {
+            let mut of_rules = None;
+            let mut weighted = BTreeSet::new();
+            if let Some(routed) = book.routed(&service, wall_time()) {
+                let mut routed = routed.with_consumers(&unresponsive_consumers(&service, &service_health.subscribers));
+                let has_tags = routed
+                    .providers
+                    .iter()
+                    .any(|provider| provider.url.parameter("dubbo.tag").is_some());
+                if book.revisions_for(&service).is_none() && !has_tags {
+                    let step = routed.consumers.len().div_ceil(MAX_SAMPLED_CONSUMERS).max(1);
+                    routed.consumers = routed.consumers.into_iter().step_by(step).collect();
+                }
+                let texts = book.texts(&namespace);
+                of_rules = routed_shares(&routed, &texts, Instant::now() + SHARE_TIME)?;
+                if of_rules.is_none() {
+                    traffic.cautions.push(too_expensive(&service));
+                }
+                let clauses = ServiceClauses::read(&book, &namespace, &routed);
+                traffic.url_rules = clauses.of_urls();
+                for address in clauses.weighted_addresses() {
+                    weighted.insert(Address::parse(&address).to_string());
+                }
+            }
             let shares = of_rules.unwrap_or_else(|| plain_shares(&service, &this.kernel.listed_as_healthy(&service)));
             for provider in service.providers() {
                 let address = provider.address.to_string();
@@ -242,7 +245,7 @@ impl Diagnostics {
             }
             traffic.shares.sort_by(|one, other| one.address.cmp(&other.address));
             traffic.share_conditions = share_conditions(service.kind, &traffic.shares);
-            traffic.cautions = cautions(&service);
+            traffic.cautions.extend(cautions(&service));
             traffic.parameters = dividing_parameters(&service);
             traffic.callers = callers(&service_health, &by_caller);
 
@@ -250,7 +253,7 @@ impl Diagnostics {
             retain_callees(&mut standings, applications);
             standings.sort_by_cached_key(|other| Urgency::of(other, &by_service));
             for other in standings.iter().take(MAX_CALLEES) {
-                let mut callee = describe(other, &caller, &by_service);
+                let mut callee = describe(other, caller, &by_service);
                 callee.calls = calls_from(applications.iter().map(|name| &**name), &other.service, &by_caller);
                 traffic.callees.push(callee);
             }

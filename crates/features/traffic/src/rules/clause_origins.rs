@@ -8,9 +8,11 @@ use orana_catalog::{ConfigId, history, text_of};
 use orana_core::NamespaceId;
 use orana_kernel::audit::unless_empty;
 use orana_kernel::paging::MAX_LISTED;
+use orana_routing::work_budget::{WorkBudget, spend_on_document};
 use orana_state::State;
 
 use super::clauses::{self, PlacedClause};
+use super::dry_run::VERDICT_WORK;
 use super::index::{ROUTING_KINDS, RuleIndex};
 use super::routed_service::RoutedService;
 
@@ -52,18 +54,20 @@ pub(crate) fn add_authors(state: &State, id: &ConfigId, clauses: &mut [RuleClaus
 }
 
 impl<'a> ServiceClauses<'a> {
-    /// Reads the clauses of all rules that apply to a service.
+    /// Reads the clauses of the rules that apply to a service, as far as a dry run could afford to. Blocks.
     pub fn read(book: &'a RuleIndex, namespace: &'a NamespaceId, service: &'a RoutedService) -> ServiceClauses<'a> {
         let texts = book.texts(namespace);
         let mut clauses = clauses::of_urls(&service.rule_urls);
-        for subject in service.rule_subjects() {
-            for kind in ROUTING_KINDS {
-                let key = format!("{subject}.{kind}");
-                if let Some(text) = texts(&key) {
-                    clauses.extend(clauses::of_document(&key, &text));
+        WorkBudget::new(VERDICT_WORK).run(|| {
+            for subject in service.rule_subjects() {
+                for kind in ROUTING_KINDS {
+                    let key = format!("{subject}.{kind}");
+                    if let Some(text) = texts(&key).filter(|text| spend_on_document(text)) {
+                        clauses.extend(clauses::of_document(&key, &text));
+                    }
                 }
             }
-        }
+        });
         ServiceClauses {
             book,
             namespace,

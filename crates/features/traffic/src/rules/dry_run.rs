@@ -1,5 +1,7 @@
 //! Finds out what consumers reach with the present rules, or with changed ones. It runs the code of the SDK
 //! that routes calls, once for each application and host, and reads nothing but its arguments.
+//!
+//! Everything here blocks, and belongs in a job. A [`WorkBudget`] bounds it, whatever the rules and providers are.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -8,9 +10,11 @@ use orana::explain::{Explanation, RegistrySnapshot, SampleCall};
 use orana_api::changes::{ChangeEffect, ConsumerEffect, InstanceEffect, UnevaluatedConsumers, UnevaluatedReason};
 use orana_api::rules::CallerEffect;
 use orana_api::services::BlockingRule;
-use orana_catalog::Instance;
+use orana_api::{Message, message};
+use orana_catalog::{Instance, Service};
 use orana_core::{Address, ServiceUrl};
 use orana_kernel::paging::MAX_LISTED;
+use orana_routing::work_budget::WorkBudget;
 use orana_transport::{ApiError, ApiResult};
 
 use super::caller_effects::{CallerEffects, settings_of};
@@ -20,6 +24,10 @@ use super::tried_methods::tried_methods;
 
 /// The time that the dry runs of one request may take.
 pub const DRY_RUN_TIME: Duration = Duration::from_secs(3);
+/// The work for a verdict about one service, which usually takes less than a second.
+pub(super) const VERDICT_WORK: u64 = 200_000_000;
+/// The work for comparing one service before and after a change. The deadline usually comes first.
+const COMPARISON_WORK: u64 = 10 * VERDICT_WORK;
 const MAX_CONSUMERS: usize = 1_000;
 /// The name of the consumer that stands in if none is registered.
 const ANY_CONSUMER: &str = "any";
@@ -27,7 +35,7 @@ const ANY_CONSUMER: &str = "any";
 fn describe_unevaluated(code: UnevaluatedReason, count: usize) -> UnevaluatedConsumers {
     let why = match code {
         UnevaluatedReason::OldDubbo => "Dubbo 2.6 reads only copies of the rules of services",
-        UnevaluatedReason::Limit => "a dry run ends after 1,000 consumers or 3 seconds",
+        UnevaluatedReason::Limit => "a dry run ends after 1,000 consumers, 3 seconds, or too many comparisons",
         UnevaluatedReason::Unnamed => "a route asks for their application, which they have not named",
     };
     UnevaluatedConsumers {
@@ -35,6 +43,16 @@ fn describe_unevaluated(code: UnevaluatedReason, count: usize) -> UnevaluatedCon
         code,
         count,
     }
+}
+
+/// Says that a service has used up its budget.
+pub fn too_expensive(service: &Service) -> Message {
+    message!(
+        RulesTooExpensive,
+        "the effect of the rules on `{service}` is unknown, because applying them to its providers is too much work; \
+         look for very long rules or provider URLs",
+        service = service.id
+    )
 }
 
 /// What the present rules do to a service.
@@ -46,8 +64,8 @@ pub struct RuleEvaluation {
     pub blocked: BTreeMap<String, BTreeSet<String>>,
     /// The rule that blocks the most consumers, or else one that disables providers. Its consumers are not set.
     pub cause: Option<BlockingRule>,
-    /// Whether there was no time yet to try the rules.
-    pub is_pending: bool,
+    /// Whether the rules could not be tried for even one consumer, for lack of time or budget.
+    pub is_unknown: bool,
 }
 
 /// Compares the present rules with planned ones, service by service.
@@ -95,20 +113,41 @@ impl CallOutcome<'_> {
     }
 }
 
-/// Explains a call without arguments and attachments.
-pub(super) async fn explain(
+/// The registry of a service under some rules, with the methods to try.
+pub(super) struct PreparedRun<'a> {
+    pub(super) registry: RegistrySnapshot<'a>,
+    pub(super) methods: Vec<String>,
+}
+
+/// `None` if the budget is used up.
+pub(super) fn prepare<'a>(
+    budget: &mut WorkBudget,
+    service: &RoutedService,
+    rules: &'a RuleSource<'a>,
+) -> Option<PreparedRun<'a>> {
+    budget.run(|| {
+        let registry = service.registry(rules);
+        let methods = tried_methods(service, &[&registry]);
+        PreparedRun { registry, methods }
+    })
+}
+
+/// Explains a call without arguments and attachments. `None` if the budget is used up.
+pub(super) fn explain(
+    budget: &mut WorkBudget,
     registry: &RegistrySnapshot<'_>,
     consumer: &RoutedConsumer,
     method: &str,
-) -> ApiResult<Explanation> {
+) -> ApiResult<Option<Explanation>> {
     let call = SampleCall {
         method,
         ..SampleCall::default()
     };
-    explain_call(registry, consumer, call).await.map_err(ApiError::internal)
+    let explanation = budget.run(|| explain_call(registry, consumer, call));
+    explanation.transpose().map_err(ApiError::internal)
 }
 
-pub(super) async fn explain_call(
+pub(super) fn explain_call(
     registry: &RegistrySnapshot<'_>,
     consumer: &RoutedConsumer,
     call: SampleCall<'_>,
@@ -123,15 +162,15 @@ pub(super) async fn explain_call(
         .set_if_absent("register.ip", host)
         .build();
     match consumer.wildcard_subject() {
-        Some(subject) => explain_wildcard_call(registry, &url, &subject, call).await,
-        None => registry.explain(&url, call).await,
+        Some(subject) => explain_wildcard_call(registry, &url, &subject, call),
+        None => registry.explain(&url, call),
     }
 }
 
 /// Explains a wildcard consumer's call to one of its services. A rule stored under `wildcard_subject` takes precedence.
 /// Whether the service's own rule applies otherwise depends on the client, so the dry run assumes that it does: a
 /// needless warning is safer than a missing one.
-async fn explain_wildcard_call(
+fn explain_wildcard_call(
     registry: &RegistrySnapshot<'_>,
     consumer: &ServiceUrl,
     wildcard_subject: &str,
@@ -153,7 +192,7 @@ async fn explain_wildcard_call(
         rule_urls: registry.rule_urls.clone(),
         document: &document,
     };
-    let mut explanation = view.explain(consumer, call).await?;
+    let mut explanation = view.explain(consumer, call)?;
     explanation.notes.push(format!(
         "this is an estimate: the consumer asks for `{wildcard_subject}`, so it may also call other services, and its \
          client may read service rules only under that name"
@@ -208,21 +247,29 @@ fn blocking_rule(explanation: &Explanation) -> Option<&str> {
     is_rule.then_some(&last.rule)
 }
 
-/// Applies the present rules to the registered consumers. The first one is judged even after `deadline`.
-pub async fn evaluate(service: &RoutedService, rules: &RuleSource<'_>, deadline: Instant) -> ApiResult<RuleEvaluation> {
-    let registry = service.registry(rules);
-    let methods = tried_methods(service, &[&registry]);
-    let mut decision = RuleEvaluation::default();
+/// Applies the present rules to the registered consumers. Those that the budget does not reach count as not blocked.
+///
+/// # Errors
+/// If the SDK cannot route a call.
+pub fn evaluate(service: &RoutedService, rules: &RuleSource<'_>) -> ApiResult<RuleEvaluation> {
+    let mut budget = WorkBudget::new(VERDICT_WORK);
+    let mut decision = RuleEvaluation {
+        is_unknown: true,
+        ..RuleEvaluation::default()
+    };
+    let Some(PreparedRun { registry, methods }) = prepare(&mut budget, service, rules) else {
+        return Ok(decision);
+    };
     let mut disabled_for_all: Option<BTreeMap<String, String>> = None;
     let needs_names = service.routes_by_application(rules);
     let mut known: Vec<_> = service.consumers.iter().collect();
     known.retain(|consumer| !needs_names || !consumer.application().is_empty());
-    for consumer in distinct_consumers(service, known.iter().copied())
-        .iter()
-        .take(MAX_CONSUMERS)
-    {
+    let consumers = distinct_consumers(service, known.iter().copied());
+    'consumers: for consumer in consumers.iter().take(MAX_CONSUMERS) {
         for method in &methods {
-            let explanation = explain(&registry, consumer, method).await?;
+            let Some(explanation) = explain(&mut budget, &registry, consumer, method)? else {
+                break 'consumers;
+            };
             let disabled = disabled_providers(&registry, &explanation);
             match &mut disabled_for_all {
                 Some(so_far) => so_far.retain(|address, _| disabled.contains_key(address)),
@@ -239,9 +286,7 @@ pub async fn evaluate(service: &RoutedService, rules: &RuleSource<'_>, deadline:
                 break;
             }
         }
-        if Instant::now() > deadline {
-            break;
-        }
+        decision.is_unknown = false;
     }
     decision.disabled = disabled_for_all.unwrap_or_default();
     Ok(decision)
@@ -259,19 +304,24 @@ fn loses_last_provider(before: &Explanation, after: &Explanation) -> bool {
 
 /// Whether a consumer would have no provider with the providers of `drained`, because rules exclude all of them or set
 /// their weights to 0. One call is tried even after `deadline`.
-pub async fn strands_consumers(
+pub fn strands_consumers(
     service: &RoutedService,
     drained: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
 ) -> ApiResult<bool> {
-    let before = service.registry(rules);
-    let after = drained.registry(rules);
-    let methods = tried_methods(service, &[&before]);
+    let mut budget = WorkBudget::new(COMPARISON_WORK);
+    let before = prepare(&mut budget, service, rules);
+    let Some((before, after)) = before.zip(budget.run(|| drained.registry(rules))) else {
+        return Ok(false);
+    };
     for consumer in &distinct_consumers(service, service.consumers.iter()) {
-        for method in &methods {
-            let call_before = explain(&before, consumer, method).await?;
-            let call_after = explain(&after, consumer, method).await?;
+        for method in &before.methods {
+            let call_before = explain(&mut budget, &before.registry, consumer, method)?;
+            let call_after = explain(&mut budget, &after, consumer, method)?;
+            let Some((call_before, call_after)) = call_before.zip(call_after) else {
+                return Ok(false);
+            };
             if loses_last_provider(&call_before, &call_after) {
                 return Ok(true);
             }
@@ -308,6 +358,11 @@ impl<'a> RuleComparison<'a> {
         self.runs >= MAX_CONSUMERS || Instant::now() > self.deadline
     }
 
+    /// Whether no consumer was left out for lack of time or budget.
+    pub fn is_complete(&self) -> bool {
+        !self.not_evaluated.contains_key(&UnevaluatedReason::Limit)
+    }
+
     /// Counts a service for which there is no time.
     pub fn skip(&mut self, consumers: usize) {
         self.services += 1;
@@ -324,7 +379,7 @@ impl<'a> RuleComparison<'a> {
     ///
     /// # Errors
     /// If the SDK cannot route a call.
-    pub async fn add(
+    pub fn add(
         &mut self,
         service: &RoutedService,
         present: &RuleSource<'_>,
@@ -345,11 +400,19 @@ impl<'a> RuleComparison<'a> {
         let are_registered = !recent.is_empty();
         let consumers = distinct_consumers(service, recent.into_iter());
 
-        let before = service.registry(present);
-        let after = service.registry(planned);
-        let methods = match self.method {
-            Some(method) => vec![method.to_owned()],
-            None => tried_methods(service, &[&before, &after]),
+        let mut budget = WorkBudget::new(COMPARISON_WORK);
+        let prepared = budget.run(|| {
+            let before = service.registry(present);
+            let after = service.registry(planned);
+            let methods = match self.method {
+                Some(method) => vec![method.to_owned()],
+                None => tried_methods(service, &[&before, &after]),
+            };
+            (before, after, methods)
+        });
+        let Some((before, after, methods)) = prepared else {
+            self.leave_out(UnevaluatedReason::Limit, consumers.len());
+            return Ok(());
         };
         self.instances.extend(before.providers.iter().map(ServiceUrl::address));
         let mut shortest_list = Vec::new();
@@ -366,8 +429,12 @@ impl<'a> RuleComparison<'a> {
                     is_complete = false;
                     break;
                 }
-                let before = explain(&before, &consumer, method).await?;
-                let after = explain(&after, &consumer, method).await?;
+                let before = explain(&mut budget, &before, &consumer, method)?;
+                let after = explain(&mut budget, &after, &consumer, method)?;
+                let Some((before, after)) = before.zip(after) else {
+                    is_complete = false;
+                    break;
+                };
                 let changes = self.compare(are_registered.then_some(&consumer.name), &before, &after);
                 rows.push(CallerEffect {
                     service: rule_subject(&service.key),

@@ -11,18 +11,20 @@ use orana_api::explain::{
     ServiceUrls, SettingSource, TextSetting,
 };
 use orana_api::message;
-use orana_catalog::{Access, ConfigId, Instance, View};
+use orana_catalog::{Access, ConfigId, Instance, Service, View};
 use orana_core::registry::empty_parameter_note;
-use orana_core::{Address, NamespaceId, Revision};
+use orana_core::{Address, NamespaceId, Revision, ServiceUrl};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
 use orana_kernel::masking::{mask_url, sees_service_secrets};
 use orana_member::wall_time;
+use orana_routing::work_budget::WorkBudget;
 use orana_transport::{ApiError, ApiResult};
 use orana_wire::hessian::Value;
 
 use super::clause_origins::ServiceClauses;
-use super::dry_run;
+use super::dry_run::{self, VERDICT_WORK, too_expensive};
+use super::index::RuleIndex;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use crate::Traffic;
 
@@ -168,6 +170,64 @@ fn describe(explanation: Explanation, call: ExplainedCall, clauses: &ServiceClau
     }
 }
 
+/// Explains the call of a request. Blocks.
+fn explain_routed(
+    view: &View,
+    caller: &Caller,
+    book: &RuleIndex,
+    service: &Service,
+    routed: RoutedService,
+    request: &ExplainCall,
+) -> ApiResult<CallExplanation> {
+    let mut consumer = find_consumer(&routed, request.consumer.as_deref().unwrap_or_default());
+    let parameters = parse_pairs("parameters", request.parameters.as_deref())?;
+    let parameters = parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    consumer.url = consumer.url.edit().extend(parameters).build();
+    let [global_properties, application_properties] =
+        ["dubbo", consumer.application()].map(|group| read_properties(view, caller, &service.id.namespace, group));
+    let rules = book.texts(&service.id.namespace);
+    let arguments = parse_arguments(request.arguments.as_deref())?;
+    let attachments = parse_pairs("attachments", request.attachments.as_deref())?;
+    let explained = WorkBudget::new(VERDICT_WORK).run(|| {
+        let mut registry = routed.registry(&rules);
+        let note_of = |url: &ServiceUrl| empty_parameter_note(url, &routed.key);
+        let notes = Vec::from_iter(registry.providers.iter().filter_map(note_of));
+        registry.providers.retain(|url| note_of(url).is_none());
+        let first_method = registry
+            .providers
+            .first()
+            .and_then(|provider| provider.list("methods").next());
+        let method = request.method.as_deref().or(first_method).unwrap_or("any");
+        let call = SampleCall {
+            method,
+            arguments: &arguments,
+            attachments: &attachments,
+            global_properties: global_properties.as_deref(),
+            application_properties: application_properties.as_deref(),
+        };
+        let mut explanation = dry_run::explain_call(&registry, &consumer, call)?;
+        explanation.notes.extend(notes);
+        Ok::<_, orana_core::RpcError>((method.to_owned(), explanation))
+    });
+    let refusal = || ApiError::conflict(too_expensive(service));
+    let (method, mut explanation) = explained.ok_or_else(refusal)?.map_err(ApiError::internal)?;
+    if !service.mapped_providers.is_empty() {
+        explanation.notes.push(format!(
+            "some providers registered only their application, so their interface parameters are unknown; to include \
+                 them, run `orana explain` with `--registry 'nacos://HOST:8848?namespace={}'`",
+            service.id.namespace
+        ));
+    }
+    let call = ExplainedCall {
+        consumer: consumer.name,
+        method,
+        providers: routed.providers.len(),
+        revision: view.revision,
+    };
+    let clauses = ServiceClauses::read(book, &service.id.namespace, &routed);
+    Ok(describe(explanation, call, &clauses))
+}
+
 impl Traffic {
     /// Returns the provider and rule URLs of a Dubbo interface.
     pub async fn service_urls(self: &Arc<Self>, caller: &Caller, request: GetServiceUrls) -> ApiResult<ServiceUrls> {
@@ -181,7 +241,7 @@ impl Traffic {
             return Err(AccessDenied::Forbidden(reason).into());
         }
         let sees_secrets = sees_service_secrets(caller, &service);
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, _| {
             let routed = book.routed(&service, wall_time()).ok_or_else(not_a_dubbo_interface)?;
             let listed = routed.providers.iter().filter(|provider| provider.is_listed);
             Ok(ServiceUrls {
@@ -202,57 +262,15 @@ impl Traffic {
             ServiceRef::new(&request.id, &request.namespace, &request.group),
         )?;
         let book = self.rule_index(&view).await?;
-        let Some(routed) = self.routed_with_subscribers(&book, &service).await else {
-            return Err(not_a_dubbo_interface());
-        };
+        let routed = book.routed(&service, wall_time()).ok_or_else(not_a_dubbo_interface)?;
+        let subscribers = self.subscribing_consumers(std::slice::from_ref(&service)).await;
+        let routed = subscribers.iter().fold(routed, RoutedService::with_consumers);
         let sites = self.sites.service_sites(caller, &view, &service).await?;
-        let mut consumer = find_consumer(&routed, request.consumer.as_deref().unwrap_or_default());
-        let parameters = parse_pairs("parameters", request.parameters.as_deref())?;
-        let parameters = parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        consumer.url = consumer.url.edit().extend(parameters).build();
-        let [global_properties, application_properties] =
-            ["dubbo", consumer.application()].map(|group| read_properties(&view, caller, &service.id.namespace, group));
-        let rules = book.texts(&service.id.namespace);
-        let mut registry = routed.registry(&rules);
-        let notes = Vec::from_iter(
-            registry
-                .providers
-                .iter()
-                .filter_map(|url| empty_parameter_note(url, &routed.key)),
-        );
-        registry
-            .providers
-            .retain(|url| empty_parameter_note(url, &routed.key).is_none());
-        let first_method = registry
-            .providers
-            .first()
-            .and_then(|provider| provider.list("methods").next());
-        let method = request.method.as_deref().or(first_method).unwrap_or("any");
-        let call = SampleCall {
-            method,
-            arguments: &parse_arguments(request.arguments.as_deref())?,
-            attachments: &parse_pairs("attachments", request.attachments.as_deref())?,
-            global_properties: global_properties.as_deref(),
-            application_properties: application_properties.as_deref(),
-        };
-        let explanation = dry_run::explain_call(&registry, &consumer, call).await;
-        let mut explanation = explanation.map_err(ApiError::internal)?;
-        explanation.notes.extend(notes);
-        if !service.mapped_providers.is_empty() {
-            explanation.notes.push(format!(
-                "some providers registered only their application, so their interface parameters are unknown; to include \
-                 them, run `orana explain` with `--registry 'nacos://HOST:8848?namespace={}'`",
-                service.id.namespace
-            ));
-        }
-        let call = ExplainedCall {
-            consumer: consumer.name,
-            method: method.to_owned(),
-            providers: routed.providers.len(),
-            revision: view.revision,
-        };
-        let clauses = ServiceClauses::read(&book, &service.id.namespace, &routed);
-        let mut described = describe(explanation, call, &clauses);
+        let explained = service.clone();
+        let explaining = self.run_job(caller, move |_, caller| {
+            explain_routed(&view, caller, &book, &explained, routed, &request)
+        });
+        let mut described = explaining.await?;
         described.site_reasons = sites.reasons().cloned().collect();
         let remote = service.providers().filter(|provider| provider.is_remote());
         let remote: HashMap<String, &Instance> = remote.map(|one| (one.address.to_string(), one)).collect();

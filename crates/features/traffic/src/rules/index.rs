@@ -1,6 +1,6 @@
 //! All rules at one revision, and the services that they concern.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::{Arc, OnceLock};
 
 use ahash::RandomState;
@@ -12,7 +12,6 @@ use orana_catalog::{
 use orana_core::{NamespaceId, Revision, ServiceUrl, Timestamp};
 use orana_kernel::Blocking;
 use orana_member::panic_policy::Mutex;
-use orana_member::wall_time;
 use orana_state::{ServiceDirectory, State, path};
 use orana_transport::{ApiError, ApiResult};
 
@@ -313,12 +312,18 @@ impl Traffic {
             .await
     }
 
-    /// As [`RuleIndex::routed`], with the consumers that only subscribe. It asks all members for them.
-    pub async fn routed_with_subscribers(&self, book: &RuleIndex, service: &Service) -> Option<RoutedService> {
-        let routed = book.routed(service, wall_time())?;
-        let report = self.kernel.subscribers([service], Revision::ZERO).await;
-        let subscribers = report.by_directory.first().map_or(&[][..], Vec::as_slice);
-        Some(routed.with_consumers(&unresponsive_consumers(service, subscribers)))
+    /// The [`unresponsive_consumers`] of each service. It asks all members for them.
+    pub async fn subscribing_consumers(&self, services: &[Arc<Service>]) -> Vec<BTreeSet<String>> {
+        // The versions and groups of an interface share one directory, which is queried once.
+        let by_directory = BTreeMap::from_iter(services.iter().map(|service| (service.id.directory(), &**service)));
+        let queried = Vec::from_iter(by_directory.values().copied());
+        let report = self.kernel.subscribers(queried, Revision::ZERO).await;
+        let subscribers = BTreeMap::from_iter(by_directory.into_keys().zip(&report.by_directory));
+        let names = |service: &Arc<Service>| match subscribers.get(service.id.directory()) {
+            Some(subscribers) => unresponsive_consumers(service, subscribers),
+            None => BTreeSet::new(),
+        };
+        services.iter().map(names).collect()
     }
 }
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Instant;
 
 use orana_core::Address;
+use orana_routing::work_budget::WorkBudget;
 use orana_transport::ApiResult;
 
-use super::dry_run::{distinct_consumers, explain};
+use super::dry_run::{PreparedRun, VERDICT_WORK, distinct_consumers, explain, prepare};
 use super::routed_service::{RoutedService, RuleSource};
-use super::tried_methods::tried_methods;
 
 /// What the consumers make of one provider.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -22,17 +22,24 @@ pub struct RoutedShare {
 }
 
 /// The providers that a consumer reaches with a method that no rule names, by address. Each consumer counts
-/// equally. The first one is tried even after `deadline`.
-pub async fn routed_shares(
+/// equally. The first one is tried even after `deadline`. `None` if even that is too much work. Blocks.
+pub fn routed_shares(
     service: &RoutedService,
     rules: &RuleSource<'_>,
     deadline: Instant,
-) -> ApiResult<BTreeMap<String, RoutedShare>> {
-    let registry = service.registry(rules);
-    let method = tried_methods(service, &[&registry]).pop().unwrap_or_default();
+) -> ApiResult<Option<BTreeMap<String, RoutedShare>>> {
+    let mut budget = WorkBudget::new(VERDICT_WORK);
+    let Some(PreparedRun { registry, mut methods }) = prepare(&mut budget, service, rules) else {
+        return Ok(None);
+    };
+    let method = methods.pop().unwrap_or_default();
     let mut shares: BTreeMap<String, RoutedShare> = BTreeMap::new();
-    for consumer in distinct_consumers(service, service.consumers.iter()) {
-        let candidates = explain(&registry, &consumer, &method).await?.candidates;
+    for (tried, consumer) in distinct_consumers(service, service.consumers.iter()).iter().enumerate() {
+        let candidates = match explain(&mut budget, &registry, consumer, &method)? {
+            Some(explanation) => explanation.candidates,
+            None if tried == 0 => return Ok(None),
+            None => break,
+        };
         let total: f64 = candidates.iter().map(|candidate| f64::from(candidate.weight)).sum();
         for candidate in &candidates {
             let address = Address::parse(&candidate.address);
@@ -51,5 +58,5 @@ pub async fn routed_shares(
     for known in shares.values_mut() {
         known.share /= total.max(1.0);
     }
-    Ok(shares)
+    Ok(Some(shares))
 }

@@ -5,8 +5,12 @@ use std::collections::BTreeSet;
 
 use orana::explain::RegistrySnapshot;
 use orana_core::percent;
+use orana_routing::work_budget::{spend, spend_on_document};
 
 use super::routed_service::RoutedService;
+
+/// If wildcards match more methods than this, the first match of each wildcard stands for the others.
+const MAX_MATCHED_METHODS: usize = 32;
 
 /// The methods that the rules of `snapshots` name, then one other.
 pub(super) fn tried_methods(service: &RoutedService, snapshots: &[&RegistrySnapshot<'_>]) -> Vec<String> {
@@ -15,10 +19,11 @@ pub(super) fn tried_methods(service: &RoutedService, snapshots: &[&RegistrySnaps
     for snapshot in snapshots {
         for subject in &subjects {
             for kind in [".configurators", ".condition-router"] {
-                rules.extend([
-                    &*(snapshot.document)(&format!("{subject}{kind}")).unwrap_or_default(),
-                    "\n",
-                ]);
+                let text = (snapshot.document)(&format!("{subject}{kind}")).unwrap_or_default();
+                if !spend_on_document(&text) {
+                    return Vec::new();
+                }
+                rules.extend([&text, "\n"]);
             }
         }
         for (name, value) in snapshot.rule_urls.iter().flat_map(|url| url.parameters()) {
@@ -42,12 +47,19 @@ fn select<'a>(mut methods: BTreeSet<&'a str>, rules: &'a str) -> Vec<String> {
         let values = conditions.filter_map(|rest| rest.split(['&', '>', '\n']).next());
         methods.extend(values.flat_map(words).chain(["any"]));
     }
-    let (scopes, names): (BTreeSet<&str>, BTreeSet<&str>) = words(rules).partition(|word| word.contains('*'));
-    let is_named = |method: &&str| {
-        let mut scopes = scopes.iter().filter_map(|pattern| pattern.split_once('*'));
-        names.contains(*method) || scopes.any(|(start, end)| method.starts_with(start) && method.ends_with(end))
-    };
-    let (named, others): (Vec<&str>, Vec<&str>) = methods.into_iter().partition(is_named);
+    let (wildcards, names): (BTreeSet<&str>, BTreeSet<&str>) = words(rules).partition(|word| word.contains('*'));
+    if !spend(methods.len().saturating_mul(wildcards.len() + 1)) {
+        return Vec::new();
+    }
+    let wildcards = Vec::from_iter(wildcards.iter().filter_map(|wildcard| wildcard.split_once('*')));
+    let matches = |(start, end): &(&str, &str), method: &str| method.starts_with(start) && method.ends_with(end);
+    let is_named = |method: &&str| names.contains(method) || wildcards.iter().any(|one| matches(one, method));
+    let (mut named, others): (Vec<&str>, Vec<&str>) = methods.into_iter().partition(is_named);
+    if named.len() > MAX_MATCHED_METHODS {
+        let first_match = |wildcard| named.iter().copied().find(|method| matches(wildcard, method));
+        let first_matches = BTreeSet::from_iter(wildcards.iter().filter_map(first_match));
+        named.retain(|method| names.contains(method) || first_matches.contains(method));
+    }
     let tried = named.into_iter().chain(others.first().copied());
     tried.map(str::to_owned).collect()
 }

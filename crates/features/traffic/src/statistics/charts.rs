@@ -112,7 +112,7 @@ impl Traffic {
         if !points.is_empty() {
             marks.extend(self.release_marks(caller, &query).await);
         }
-        marks.extend(self.change_marks(view, &query).await?);
+        marks.extend(self.change_marks(caller, view, &query).await?);
         let marks: BTreeMap<u32, SeriesMark> = marks
             .into_iter()
             .map(|mark| (minute_of(mark.at) / query.step, mark))
@@ -221,7 +221,12 @@ impl Traffic {
     }
 
     /// The drains and the changes of configurations that concern the chart's subject.
-    async fn change_marks(self: &Arc<Self>, view: View, query: &SeriesQuery) -> ApiResult<Vec<SeriesMark>> {
+    async fn change_marks(
+        self: &Arc<Self>,
+        caller: &Caller,
+        view: View,
+        query: &SeriesQuery,
+    ) -> ApiResult<Vec<SeriesMark>> {
         let period = AuditQuery {
             namespace: query.namespace.clone(),
             from: Some(start_of_minute(query.from)),
@@ -230,7 +235,7 @@ impl Traffic {
             ..AuditQuery::default()
         };
         let scope = ChartScope::new(query, services_in(&view, query.namespace.as_ref()));
-        self.blocking(move |_| {
+        self.run_job(caller, move |_, _| {
             let entries = period.search(view.records(), |entry| scope.includes(entry)).into_iter();
             Ok(entries
                 .map(|entry| SeriesMark {

@@ -11,11 +11,10 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
-use orana_access::{Caller, FairQueue, Role};
+use orana_access::{Caller, Role};
 use orana_api::configs::MAX_CONFIG_BYTES;
 use orana_api::{ExportFormat, PathValues, RequestInput};
 use orana_core::{BoxFuture, Secret};
-use orana_member::panic_policy::spawn_blocking;
 
 use super::document::TypeSchema;
 use super::fields::{FieldTable, SentFields};
@@ -39,7 +38,6 @@ pub trait RequestCheck: Send + Sync {
 
 /// What a route gets from the port on which it is mounted.
 pub(super) struct RouteEnvironment {
-    pub(super) exports: Arc<FairQueue>,
     pub(super) guard: RequestGuard,
     pub(super) check: Option<Arc<dyn RequestCheck>>,
 }
@@ -147,14 +145,11 @@ impl Route {
         }
 
         if call.is_export {
-            let permit = environment.exports.acquire(caller.name().to_owned()).await;
-            let permit = permit.map_err(ApiError::internal)?;
-            let output = call.output.await?;
-            let file = spawn_blocking(move || {
-                let _permit = permit;
-                (output.encode)()
-            });
-            return file.await.map_err(ApiError::internal)?;
+            let export = async {
+                let output = call.output.await?;
+                caller.run_job(output.encode).await?
+            };
+            return caller.run_large_request(export).await?;
         }
         let output = call.output.await?;
         self.spec.respond(output, call.is_dry_run, &caller, head)

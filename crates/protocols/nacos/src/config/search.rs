@@ -95,12 +95,11 @@ pub(super) async fn list(
     caller: &Caller,
     tenant: Option<&str>,
 ) -> Result<Vec<(ConfigId, StoredVersion)>, ConfigError> {
-    let caller = caller.clone();
     let tenant = tenant.map(str::to_owned);
-    let found = catalog.search_blocking(move |state| {
+    let found = catalog.run_search(caller, move |state, caller| {
         let mut found = Vec::new();
         for id in searchable_ids(state, tenant.as_deref()) {
-            if let Some(mut stored) = visible_version(state, &caller, &id)? {
+            if let Some(mut stored) = visible_version(state, caller, &id)? {
                 stored.version.content = orana_api::ContentBytes::default();
                 found.push((id, stored));
             }
@@ -125,8 +124,9 @@ impl ConfigSearch {
                 format!("the patterns, tags and types of a search can have {MAX_CRITERIA_BYTES} bytes together");
             return Err(ConfigError::Invalid(reason));
         }
-        let caller = caller.clone();
-        Ok(catalog.search_blocking(move |state| self.page(state, &caller)).await?)
+        Ok(catalog
+            .run_search(caller, move |state, caller| self.page(state, caller))
+            .await?)
     }
 
     fn page(&self, state: &State, caller: &Caller) -> Result<ConfigPage, CatalogError> {

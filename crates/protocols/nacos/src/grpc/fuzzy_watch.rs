@@ -194,11 +194,14 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: FuzzyWatchReq
         };
         watches.entry(pattern.clone()).or_insert_with(new).clone()
     };
-    // The semaphore is never closed.
-    let _permit = adapter.fuzzy_list_permits.acquire().await;
-    let revision = current_revision(adapter, pattern.target);
-    let names = match list_names(adapter, pattern.target, namespace).await {
-        Ok(listed) => select(pattern, listed).await,
+    let listing = async {
+        let revision = current_revision(adapter, pattern.target);
+        let listed = list_names(adapter, pattern.target, namespace).await?;
+        Ok::<_, NamingError>((select(pattern, listed).await, revision))
+    };
+    let (names, revision) = match context.caller.run_large_request(listing).await {
+        Ok(Ok(found)) => found,
+        Ok(Err(error)) => return encode_failure(kind, FAILURE, FAILURE, &error.to_string()),
         Err(error) => return encode_failure(kind, FAILURE, FAILURE, &error.to_string()),
     };
     let mut is_complete = true;

@@ -48,14 +48,14 @@ async fn select_instances<T: Send + 'static>(
     let clients = request.adapter.grpc.clients();
     let ids = ConnectionIds::new(&clients);
     let view = request.catalog().view(&request.caller).await?;
-    let selected = request.catalog().blocking(move |_| {
+    let selected = request.caller.run_job(move || {
         let services = view.services();
         let instances = services.flat_map(|service| PublishedInstance::of_service(&service.id, &service.instances));
         instances
             .filter_map(|instance| select(ids.client_of(&instance), instance))
             .collect()
     });
-    Ok((clients, selected.await?))
+    Ok((clients, selected.await.map_err(orana_catalog::CatalogError::from)?))
 }
 
 /// The connection and the instances of the client with the id in the request.

@@ -90,14 +90,13 @@ fn created(request: &NamingRequest) -> Result<Vec<Namespace>, NamingError> {
 }
 
 async fn namespaces(request: &NamingRequest, style: NamespaceStyle) -> Result<Vec<Value>, NamingError> {
-    let caller = request.caller.clone();
-    let counts = request.catalog().blocking(move |catalog| {
+    let counts = request.catalog().run_search(&request.caller, |state, caller| {
         let mut counts: HashMap<NamespaceId, usize> = HashMap::new();
-        let configs = ConfigId::all(&catalog.member().clone_state(), None);
-        for config in configs.into_iter().filter(|config| config.is_visible(&[], &caller)) {
+        let configs = ConfigId::all(state, None);
+        for config in configs.into_iter().filter(|config| config.is_visible(&[], caller)) {
             *counts.entry(config.namespace).or_default() += 1;
         }
-        counts
+        Ok(counts)
     });
     let counts = counts.await?;
     let describe = |id: &NamespaceId, name: &str, description: Option<&str>| {

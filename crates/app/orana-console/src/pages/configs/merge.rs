@@ -49,11 +49,11 @@ impl ConflictsTemplate<'_> {
 }
 
 pub(super) fn merge(base: &str, edited: &str, published: &str) -> Vec<MergedPart> {
-    // The merge has no time limit, so large texts are one conflict.
-    if [base, edited, published]
-        .iter()
-        .any(|content| content.len() > MAX_COLORED_BYTES)
-    {
+    // The time of a merge grows with the square of the lines, so large texts are one conflict.
+    const MAX_LINES: usize = 10_000;
+    let is_large =
+        |content: &str| content.len() > MAX_COLORED_BYTES || orana_diff::split_lines(content).len() > MAX_LINES;
+    if [base, edited, published].into_iter().any(is_large) {
         return vec![MergedPart::Conflict(Conflict {
             line: 1,
             published: published.to_owned(),

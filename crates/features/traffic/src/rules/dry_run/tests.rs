@@ -21,8 +21,8 @@ fn far_deadline() -> Instant {
     Instant::now() + Duration::from_secs(3_600)
 }
 
-#[tokio::test]
-async fn the_decision_names_disabled_providers_and_blocked_consumers() {
+#[test]
+fn the_decision_names_disabled_providers_and_blocked_consumers() {
     for (item, consumers, disabled, blocked) in [
         ("=> region=r1", 2, 0, 0),
         ("=> region=r9", 2, 0, 2),
@@ -44,16 +44,14 @@ async fn the_decision_names_disabled_providers_and_blocked_consumers() {
             1,
         ),
     ] {
-        let decision = evaluate(&RoutedService::example(3, consumers), &rule(item), far_deadline())
-            .await
-            .unwrap();
+        let decision = evaluate(&RoutedService::example(3, consumers), &rule(item)).unwrap();
         let found = (decision.disabled.len(), decision.blocked.values().flatten().count());
         assert_eq!(found, (disabled, blocked), "{item}: {decision:?}");
     }
 }
 
-#[tokio::test]
-async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
+#[test]
+fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
     let drained = RoutedService::example(1, 1);
     for (item, expected) in [
         ("=> region=r1", false),
@@ -75,13 +73,13 @@ async fn a_drain_strands_consumers_only_if_rules_exclude_the_other_providers() {
         ("side: consumer\n  parameters: {weight: 0}", false),
     ] {
         let service = RoutedService::example(2, 1);
-        let strands = strands_consumers(&service, &drained, &rule(item), far_deadline()).await;
+        let strands = strands_consumers(&service, &drained, &rule(item), far_deadline());
         assert_eq!(strands, Ok(expected), "{item}");
     }
 }
 
-#[tokio::test]
-async fn the_effect_counts_instances_and_consumers() {
+#[test]
+fn the_effect_counts_instances_and_consumers() {
     for (item, remain, affected, without_provider) in [
         ("=> region=r1", 1, 2, 0),
         ("=> region=r9", 0, 2, 2),
@@ -92,7 +90,6 @@ async fn the_effect_counts_instances_and_consumers() {
         let mut comparison = RuleComparison::new(None, far_deadline());
         comparison
             .add(&RoutedService::example(3, 2), &|_| None, &rule(item))
-            .await
             .unwrap();
         let ChangeEffect {
             instances, consumers, ..
@@ -106,12 +103,12 @@ async fn the_effect_counts_instances_and_consumers() {
     }
 }
 
-#[tokio::test]
-async fn the_effect_has_a_row_for_each_kind_of_caller() {
+#[test]
+fn the_effect_has_a_row_for_each_kind_of_caller() {
     let mut comparison = RuleComparison::new(None, far_deadline());
     let planned = rule("host=10.0.1.1 & method=reserve => region=r9");
     let service = RoutedService::example(3, 3);
-    comparison.add(&service, &|_| None, &planned).await.unwrap();
+    comparison.add(&service, &|_| None, &planned).unwrap();
     let callers = comparison.into_effect().callers;
     let rows = callers
         .iter()
@@ -119,24 +116,24 @@ async fn the_effect_has_a_row_for_each_kind_of_caller() {
     assert_eq!(Vec::from_iter(rows), [(1, Some("reserve"), 0), (2, None, 3)]);
 }
 
-#[tokio::test]
-async fn a_subscriber_without_an_application_is_evaluated_unless_a_route_asks_for_it() {
+#[test]
+fn a_subscriber_without_an_application_is_evaluated_unless_a_route_asks_for_it() {
     let service = RoutedService::example(2, 0).with_consumers(&BTreeSet::from(["@10.0.1.1".to_owned()]));
     for (item, blocked) in [("=> region=r9", 1), ("application!=web =>", 0)] {
-        let decision = evaluate(&service, &rule(item), far_deadline()).await.unwrap();
+        let decision = evaluate(&service, &rule(item)).unwrap();
         assert_eq!(decision.blocked.len(), blocked, "{item}");
     }
 }
 
-#[tokio::test]
-async fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
+#[test]
+fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
     for url in [
         "route://0.0.0.0/a.B?category=routers&router=condition&force=true&rule=%3D%3E+region+%3D+r9",
         "override://0.0.0.0/a.B?category=configurators&disabled=true",
     ] {
         let mut service = RoutedService::example(2, 1);
         service.rule_urls.push(ServiceUrl::parse(url).unwrap());
-        let decision = evaluate(&service, &|_| None, far_deadline()).await.unwrap();
+        let decision = evaluate(&service, &|_| None).unwrap();
         let clauses = super::super::clauses::of_urls(&service.rule_urls);
         assert!(
             decision.blocked.keys().any(|rule| clauses[0].is_named_in(rule)),
@@ -145,8 +142,8 @@ async fn a_decision_names_the_clause_of_a_rule_that_is_a_url() {
     }
 }
 
-#[tokio::test]
-async fn a_wildcard_consumer_is_evaluated_with_the_rules_of_its_selector_and_of_the_service() {
+#[test]
+fn a_wildcard_consumer_is_evaluated_with_the_rules_of_its_selector_and_of_the_service() {
     let mut service = RoutedService::example(2, 2);
     service.consumers[0].url = service.consumers[0].url.edit().set("group", "*").build();
     let text = rule("=> region=r9")("a.B::.condition-router");
@@ -156,7 +153,43 @@ async fn a_wildcard_consumer_is_evaluated_with_the_rules_of_its_selector_and_of_
         ("a.B:*:.condition-router", 0),
     ] {
         let rules = |wanted: &str| text.clone().filter(|_| wanted == key);
-        let decision = evaluate(&service, &rules, far_deadline()).await.unwrap();
+        let decision = evaluate(&service, &rules).unwrap();
         assert_eq!(decision.blocked.values().flatten().count(), blocked, "{key}");
     }
+}
+
+fn add_parameter(service: &mut RoutedService, name: &str, value: &str) {
+    for provider in &mut service.providers {
+        provider.url = provider.url.edit().set(name, value).build();
+    }
+}
+
+#[test]
+fn thousands_of_methods_under_one_wildcard_are_tried_once() {
+    let mut service = RoutedService::example(2, 1);
+    let methods = Vec::from_iter((0..20_000).map(|number| format!("m{number}")));
+    add_parameter(&mut service, "methods", &methods.join(","));
+    let conditions = "- method=m* => region=r1\n".repeat(999) + "- method=m* => region=r9\n";
+    let text: Arc<str> = format!("force: true\nconditions:\n{conditions}").into();
+    let rules = |key: &str| (key == "a.B::.condition-router").then(|| text.clone());
+    let decision = evaluate(&service, &rules).unwrap();
+    assert_eq!((decision.is_unknown, decision.blocked.len()), (false, 1));
+}
+
+#[test]
+fn a_valid_rule_on_oversized_providers_has_an_unknown_effect() {
+    let text = "{configVersion: v3.0, tags: [{name: a, match: [{key: region, value: {regex: '(?:.*a){100}'}}]}]}";
+    let rules = |key: &str| (key == "shop.tag-router").then(|| text.into());
+    let mut service = RoutedService::example(2, 1);
+    assert_eq!(evaluate(&service, &rules), Ok(RuleEvaluation::default()));
+
+    add_parameter(&mut service, "region", &"a".repeat(200_000));
+    let unknown = RuleEvaluation {
+        is_unknown: true,
+        ..RuleEvaluation::default()
+    };
+    assert_eq!(evaluate(&service, &rules), Ok(unknown));
+    let mut comparison = RuleComparison::new(None, far_deadline());
+    comparison.add(&service, &|_| None, &rules).unwrap();
+    assert!(!comparison.is_complete());
 }

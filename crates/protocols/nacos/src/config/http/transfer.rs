@@ -145,8 +145,10 @@ pub(super) async fn export(request: &ConfigRequest, form: ArchiveForm) -> Result
     let page = search.run(request.catalog(), &request.caller).await?;
     let configs = page.items.into_iter().map(|(id, stored)| to_archived(&id, stored));
     let files = to_files(configs.collect::<Result<_, _>>()?, form);
-    let zipped = request.catalog().blocking(move |_| archive::zip(&files)).await?;
-    let zipped = zipped.map_err(|error| ConfigError::Failed(error.to_string()))?;
+    let zipped = request.caller.run_job(move || archive::zip(&files)).await;
+    let zipped = zipped
+        .map_err(orana_catalog::CatalogError::from)?
+        .map_err(|error| ConfigError::Failed(error.to_string()))?;
     request.caller.audit(AuditEvent::ConfigsExported { namespace: source });
 
     let now = chrono::DateTime::from_timestamp_millis(wall_time().as_millis()).unwrap_or_default();
