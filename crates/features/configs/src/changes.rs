@@ -10,6 +10,7 @@ use orana_core::audit::AuditEvent;
 use orana_core::{NamespaceId, Revision, Timestamp};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service, may_read_details, services_in};
+use orana_kernel::masking::sees_service_secrets;
 use orana_member::wall_time;
 use orana_state::Record;
 use orana_traffic::{RuleIndex, plan_rule_template};
@@ -126,11 +127,17 @@ impl RuleTemplateScope {
         Ok(RuleTemplateScope { namespace, services })
     }
 
-    fn plan(&self, book: &RuleIndex, request: &ApplyRuleTemplate, now: Timestamp) -> ApiResult<PlannedChange> {
+    fn plan(
+        &self,
+        caller: &Caller,
+        book: &RuleIndex,
+        request: &ApplyRuleTemplate,
+        now: Timestamp,
+    ) -> ApiResult<PlannedChange> {
         let services: Vec<_> = self
             .services
             .iter()
-            .filter_map(|service| book.routed(service, now))
+            .filter_map(|service| Some(book.routed(service, now)?.masked(sees_service_secrets(caller, service))))
             .collect();
         let plan = plan_rule_template(request, &services, &book.texts(&self.namespace))?;
         let mut writes = Vec::new();
@@ -223,7 +230,9 @@ impl Configs {
             let book = self.traffic.rule_index(&view).await?;
             let template = request.clone();
             let mut change = self
-                .run_job(caller, move |_, _| scope.plan(&book, &template, wall_time()))
+                .run_job(caller, move |_, caller| {
+                    scope.plan(caller, &book, &template, wall_time())
+                })
                 .await?;
             if let Some(key) = &key {
                 change

@@ -16,13 +16,13 @@ use orana_core::Revision;
 use orana_core::audit::AuditEvent;
 use orana_kernel::Blocking;
 use orana_kernel::lookup::services_in;
-use orana_kernel::masking::{check_masks, sees_config_secrets};
+use orana_kernel::masking::{check_masks, sees_config_secrets, sees_service_secrets};
 use orana_kernel::namespaces::check_not_stray;
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{Record, RecordWrite};
 use orana_traffic::{
-    DRY_RUN_TIME, RuleComparison, RuleIndex, clauses, governs, hidden_application_caution, legacy_rules,
+    DRY_RUN_TIME, RuleComparison, RuleIndex, clauses, governs, hidden_application_caution, legacy_rules, masked_rules,
     warn_of_unknown_methods,
 };
 use orana_transport::{ApiError, ApiResult};
@@ -276,7 +276,7 @@ impl Configs {
         let described_options = options.clone();
         // Everything that can be refused comes before the write.
         let describing = self.run_job(caller, move |_, caller| {
-            let effect = rules.map(|rules| rules.find_effect(&mut change, &described_options));
+            let effect = rules.map(|rules| rules.find_effect(caller, &mut change, &described_options));
             let writes = Vec::from_iter(change.writes.iter().map(|write| write.describe(caller)));
             Ok((change, effect.transpose()?, writes))
         });
@@ -343,7 +343,12 @@ struct PlannedRules {
 
 impl PlannedRules {
     /// The effect on the registered consumers. Adds warnings to the change. Blocks.
-    fn find_effect(&self, change: &mut PlannedChange, options: &ChangeOptions) -> ApiResult<ChangeEffect> {
+    fn find_effect(
+        &self,
+        caller: &Caller,
+        change: &mut PlannedChange,
+        options: &ChangeOptions,
+    ) -> ApiResult<ChangeEffect> {
         let PlannedRules {
             view, book, services, ..
         } = self;
@@ -377,7 +382,12 @@ impl PlannedRules {
                 }
             };
             if let Some(routed) = book.routed(service, wall_time()) {
-                comparison.add(&routed.with_consumers(subscribers), &present, &planned)?;
+                let sees_secrets = sees_service_secrets(caller, service);
+                comparison.add(
+                    &routed.with_consumers(subscribers).masked(sees_secrets),
+                    &masked_rules(&present, sees_secrets),
+                    &masked_rules(&planned, sees_secrets),
+                )?;
             }
         }
         let only_removes = rules

@@ -34,8 +34,8 @@ pub use cautions::{cautions, hidden_application_caution};
 pub use rules::{
     DRY_RUN_TIME, EditRejection, PlacedClause, ROUTING_KINDS, RoutedConsumer, RoutedProvider, RoutedService,
     RoutedShare, RuleComparison, RuleEvaluation, RuleIndex, RuleRevisions, RuleTemplatePlan, RuleValue, ServiceClauses,
-    StoredRule, clauses, describe_consumer_name, dry_run, governs, legacy_rules, plan_rule_template, revert_items,
-    routed_shares, rule_subject, rule_subject_of, set_field, subscriber_name, unresponsive_consumers,
+    StoredRule, clauses, describe_consumer_name, dry_run, governs, legacy_rules, masked_rules, plan_rule_template,
+    revert_items, routed_shares, rule_subject, rule_subject_of, set_field, subscriber_name, unresponsive_consumers,
     warn_of_unknown_methods,
 };
 pub use statistics::{CallRates, CallTotals, ErrorJump, GroupBy, is_monitor_interface, serve_monitor};

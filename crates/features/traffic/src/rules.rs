@@ -8,6 +8,7 @@ mod editor;
 mod explain;
 mod index;
 pub mod legacy_rules;
+mod masked_input;
 mod routed_service;
 mod shares;
 mod templates;
@@ -21,6 +22,7 @@ pub use dry_run::{DRY_RUN_TIME, RuleComparison, RuleEvaluation};
 pub use editor::{EditRejection, revert_items, set_field};
 pub(crate) use index::RuleCache;
 pub use index::{ROUTING_KINDS, RuleIndex, RuleRevisions, StoredRule, governs, rule_subject_of};
+pub use masked_input::masked_rules;
 pub use routed_service::{
     RoutedConsumer, RoutedProvider, RoutedService, describe_consumer_name, rule_subject, subscriber_name,
     unresponsive_consumers,

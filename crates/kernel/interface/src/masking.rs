@@ -69,16 +69,18 @@ pub fn mask_url(url: &ServiceUrl, sees_secrets: bool) -> String {
     if sees_secrets {
         return url.full_text();
     }
+    without_secrets(url, is_secret_entry).map_or_else(|| MASK.to_owned(), |masked| masked.full_text())
+}
+
+/// The URL with a mask for its password, and for each parameter for whose name and value `is_secret` holds. `None` if the
+/// masked URL is invalid.
+pub fn without_secrets(url: &ServiceUrl, is_secret: fn(&str, &str) -> bool) -> Option<ServiceUrl> {
     // The log format hides the password, but clients do not recognize its shorter mask in parameters.
-    let Ok(logged) = ServiceUrl::parse(&url.to_string()) else {
-        return MASK.to_owned();
-    };
-    let secrets = url.parameters().filter(|(name, value)| is_secret_entry(name, value));
-    logged
-        .edit()
-        .extend(secrets.map(|(name, _)| (name, MASK)))
-        .build()
-        .full_text()
+    let logged = ServiceUrl::parse(&url.to_string()).ok()?;
+    let parameters = url
+        .parameters()
+        .map(|(name, value)| (name, if is_secret(name, value) { MASK } else { value }));
+    Some(logged.edit().extend(parameters).build())
 }
 
 /// The start of a line up to its value. Properties can have a space for a separator.

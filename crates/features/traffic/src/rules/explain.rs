@@ -16,7 +16,7 @@ use orana_core::registry::empty_parameter_note;
 use orana_core::{Address, NamespaceId, Revision, ServiceUrl};
 use orana_kernel::Blocking;
 use orana_kernel::lookup::{ServiceRef, find_service};
-use orana_kernel::masking::{mask_url, sees_service_secrets};
+use orana_kernel::masking::{mask_text, mask_url, sees_config_secrets, sees_service_secrets};
 use orana_member::wall_time;
 use orana_routing::work_budget::WorkBudget;
 use orana_transport::{ApiError, ApiResult};
@@ -25,6 +25,7 @@ use orana_wire::hessian::Value;
 use super::clause_origins::ServiceClauses;
 use super::dry_run::{self, VERDICT_WORK, too_expensive};
 use super::index::RuleIndex;
+use super::masked_input::masked_rules;
 use super::routed_service::{RoutedConsumer, RoutedService, describe_consumer_name};
 use crate::Traffic;
 
@@ -80,7 +81,8 @@ fn read_properties(view: &View, caller: &Caller, namespace: &NamespaceId, group:
     let id = ConfigId::new(namespace, group, PROPERTIES_DATA_ID).ok()?;
     view.check_config(caller, &id, Access::Read).ok()?;
     let config = view.config(&id).ok()?;
-    Some(String::from_utf8_lossy(config.version()?.content.as_bytes()).into_owned())
+    let content = String::from_utf8_lossy(config.version()?.content.as_bytes());
+    Some(mask_text(&content, sees_config_secrets(caller, &id)).into_owned())
 }
 
 /// The SDK gives the origin of a setting in words.
@@ -179,6 +181,8 @@ fn explain_routed(
     routed: RoutedService,
     request: &ExplainCall,
 ) -> ApiResult<CallExplanation> {
+    let sees_secrets = sees_service_secrets(caller, service);
+    let routed = routed.masked(sees_secrets);
     let mut consumer = find_consumer(&routed, request.consumer.as_deref().unwrap_or_default());
     let parameters = parse_pairs("parameters", request.parameters.as_deref())?;
     let parameters = parameters.iter().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -186,6 +190,7 @@ fn explain_routed(
     let [global_properties, application_properties] =
         ["dubbo", consumer.application()].map(|group| read_properties(view, caller, &service.id.namespace, group));
     let rules = book.texts(&service.id.namespace);
+    let rules = masked_rules(&rules, sees_secrets);
     let arguments = parse_arguments(request.arguments.as_deref())?;
     let attachments = parse_pairs("attachments", request.attachments.as_deref())?;
     let explained = WorkBudget::new(VERDICT_WORK).run(|| {

@@ -27,7 +27,7 @@ pub const ROUTING_KINDS: [&str; 3] = ["configurators", "condition-router", "tag-
 /// The directories of an interface with rules that are URLs.
 const RULE_CATEGORIES: [&str; 2] = ["configurators", "routers"];
 /// Overrides of these parameters change how a provider is called, but never whether it can be.
-const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
+pub(super) const TUNING_PARAMETERS: [&str; 4] = ["timeout", "retries", "weight", "loadbalance"];
 
 /// All rules at one revision. It contains the rules of all accounts, so filter it before you list it.
 pub struct RuleIndex {
