@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::account::{Account, AccountKind, AccountStatus, SERVICE_NAME_PREFIX};
 use crate::binding::{Role, RoleBinding};
 use crate::control::{AccessControl, audit_command, shorten};
+use crate::fair_queue::JobPermit;
 use crate::resources::{self, DirectoryEntry};
 
 /// A client protocol of the server.
@@ -320,6 +321,14 @@ impl Caller {
         let is_never_masked =
             self.role() >= Some(Role::Reader) && self.reading_bindings().all(|binding| binding.role >= Role::Reader);
         is_never_masked || is_visible(&self.acting_as(Role::Reader))
+    }
+
+    /// Waits until this caller may keep one more large request body in memory.
+    ///
+    /// # Errors
+    /// As [`FairQueue::acquire`](crate::FairQueue::acquire).
+    pub async fn admit_large_body(&self) -> std::io::Result<JobPermit> {
+        self.control().large_bodies.acquire(self.name().to_owned()).await
     }
 
     /// Whether this is a background task of the server.

@@ -34,6 +34,8 @@ const MAX_NOTE_BYTES: usize = 300;
 /// Each slow hash takes 19 MiB and a core. This does not follow the number of cores: after a restart, the hashes compete
 /// with the threads that serve clients, and a client that gets no login in time cannot start.
 const MAX_RUNNING_HASHES: usize = 4;
+/// The requests with a large body that are in memory at the same time. Each can have tens of megabytes.
+const MAX_LARGE_BODIES: usize = 16;
 
 /// Authenticates the clients of one member.
 pub struct AccessControl {
@@ -45,6 +47,7 @@ pub struct AccessControl {
     pub(crate) verified_session_tokens: Mutex<HashSet<String>>,
     pub(crate) hashes: FairQueue<HashLane>,
     pub(crate) executor: Executor,
+    pub(crate) large_bodies: FairQueue,
     pub(crate) providers: ProviderClients,
     pub(crate) limiter: Mutex<LoginLimiter>,
     pub(crate) failed_logins: Mutex<HashMap<ProtocolKind, u64>>,
@@ -78,6 +81,7 @@ impl AccessControl {
             verified_session_tokens: Mutex::default(),
             hashes: FairQueue::new(MAX_RUNNING_HASHES),
             executor: Executor::default(),
+            large_bodies: FairQueue::with_share(MAX_LARGE_BODIES, MAX_LARGE_BODIES / 4),
             limiter: Mutex::default(),
             failed_logins: Mutex::default(),
             rejections: Mutex::new(LogThrottle::with_burst(AUDITED_PER_MINUTE, MINUTE)),

@@ -36,7 +36,7 @@ pub use bookmarks::ConsoleAddress;
 pub use nacos_context_path::{DEFAULT_NACOS_CONTEXT_PATH, NacosContextPath};
 pub use nacos_credentials::{MAX_FORM_WITH_CREDENTIALS_BYTES, NacosCredentials};
 pub use path_prefix::PathPrefix;
-pub use request_body::{read_body, read_limited_body};
+pub use request_body::{LargeBodyPermit, read_body, read_in_turn, read_limited_body};
 pub use request_guard::RequestGuard;
 pub use server::serve;
 pub(crate) use session_cookie::{session_token, set_session_cookie};

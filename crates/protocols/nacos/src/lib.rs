@@ -29,7 +29,7 @@ use orana_transport::http::{HttpProtocol, MAX_FORM_WITH_CREDENTIALS_BYTES, PathA
 use orana_transport::scheduler::{RequestPriority, Scheduler};
 use orana_transport::shorten;
 use serde_json::json;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use self::http::UdpPushes;
 use self::naming::NamingService;
@@ -37,9 +37,6 @@ use self::naming::NamingService;
 pub use features::NacosFeatures;
 pub use grpc::{NacosGrpcAdapter, NacosGrpcListener, grpc_address};
 pub use naming::{heartbeat_interval, imported_registration};
-
-/// Limits the memory that large config requests hold. Further requests wait.
-const MAX_CONCURRENT_LARGE_FORMS: usize = 16;
 
 /// A `POST` that only waits for changes.
 const LONG_POLL: &str = "/nacos/v1/cs/configs/listener";
@@ -72,7 +69,6 @@ pub struct NacosAdapter {
     access: Arc<AccessControl>,
     naming: Arc<NamingService>,
     udp_pushes: UdpPushes,
-    large_form_permits: Arc<Semaphore>,
     long_polls: Arc<config::LongPolls>,
     stopping: watch::Receiver<bool>,
     /// The part that serves gRPC clients.
@@ -97,7 +93,6 @@ impl NacosAdapter {
             access,
             naming,
             udp_pushes,
-            large_form_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LARGE_FORMS)),
             long_polls: Arc::default(),
             stopping: tasks.stopping(),
         });

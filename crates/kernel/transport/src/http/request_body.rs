@@ -1,9 +1,12 @@
 //! Reads the body of a request, with a limit for its size and its time.
 
+use std::sync::{Arc, OnceLock};
+
 use axum::body::{Body, HttpBody};
 use axum::http::StatusCode;
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
+use orana_access::{Caller, JobPermit};
 use tokio::time::{Instant, timeout_at};
 
 use crate::ApiError;
@@ -16,6 +19,39 @@ const MAX_IGNORED_BYTES: usize = 32 << 20;
 /// Reads the whole body.
 pub async fn read_body(body: Body) -> Result<Bytes, ApiError> {
     read_limited_body(body, MAX_BODY_BYTES).await
+}
+
+/// Holds a request's place among the large bodies in memory, once it needs one.
+#[derive(Clone, Default)]
+pub struct LargeBodyPermit(Arc<OnceLock<JobPermit>>);
+
+/// Makes a body wait for its caller's turn as soon as more than a megabyte of it has arrived, so a request that only
+/// announces a body keeps nobody waiting. Keep the permit for as long as the content.
+pub fn read_in_turn(body: Body, caller: &Caller) -> (Body, Option<LargeBodyPermit>) {
+    const LARGE_BODY_BYTES: usize = 1 << 20;
+    if body
+        .size_hint()
+        .upper()
+        .is_some_and(|bytes| bytes <= LARGE_BODY_BYTES as u64)
+    {
+        return (body, None);
+    }
+    let permit = LargeBodyPermit::default();
+    let slot = permit.clone();
+    let caller = caller.clone();
+    let mut received = 0;
+    let parts = body.into_data_stream().then(move |part| {
+        received += part.as_ref().map_or(0, Bytes::len);
+        let waiter = (received > LARGE_BODY_BYTES && slot.0.get().is_none()).then(|| (caller.clone(), slot.clone()));
+        async move {
+            if let Some((caller, slot)) = waiter {
+                let admitted = caller.admit_large_body().await.map_err(axum::Error::new)?;
+                slot.0.get_or_init(|| admitted);
+            }
+            part
+        }
+    });
+    (Body::from_stream(parts), Some(permit))
 }
 
 /// Reads the whole body, if it has at most `limit` bytes.

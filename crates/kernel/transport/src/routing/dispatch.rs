@@ -132,6 +132,7 @@ impl Route {
 
     async fn handle(&self, head: &mut Parts, body: Body, environment: &RouteEnvironment) -> Result<Response, ApiError> {
         let mut caller = caller_of(head)?.clone();
+        let (body, _permit) = crate::http::read_in_turn(body, &caller);
         let input = self.spec.read_input(&caller, head, body).await?;
         if self.spec.fields.has("dry_run") && !input.fields.asks_for_dry_run() {
             caller = self.spec.access.check(head, &environment.guard)?;

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::{FromRequest, Request};
-use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use orana_access::Caller;
 use orana_catalog::{Catalog, Config, ConfigClient, ConfigId, MAX_CONFIG_BYTES};
-use tokio::sync::OwnedSemaphorePermit;
+use orana_transport::http::{LargeBodyPermit, read_in_turn};
 
 use super::{ConfigError, Publisher, config_id};
 use crate::NacosAdapter;
@@ -17,15 +16,12 @@ use crate::http::{RequestParameters, admitted_caller, read_supported};
 /// A form has up to three bytes for each one of a text.
 const MAX_FORM_BYTES: usize = 3 * MAX_CONFIG_BYTES + (64 << 10);
 
-/// Requests above this size wait until few enough others are in memory.
-const LARGE_FORM_BYTES: u64 = 1 << 20;
-
 /// Parameters and client of a request.
 pub(super) struct ConfigRequest {
     pub(super) adapter: Arc<NacosAdapter>,
     pub(super) caller: Caller,
     pub(super) parameters: RequestParameters,
-    _permit: Option<OwnedSemaphorePermit>,
+    _permit: Option<LargeBodyPermit>,
 }
 
 impl ConfigRequest {
@@ -114,18 +110,7 @@ impl FromRequest<Arc<NacosAdapter>> for ConfigRequest {
     async fn from_request(request: Request, adapter: &Arc<NacosAdapter>) -> Result<ConfigRequest, Response> {
         let caller = admitted_caller(adapter, &request).map_err(IntoResponse::into_response)?;
         let (parts, body) = request.into_parts();
-        let length = parts.headers.get(header::CONTENT_LENGTH);
-        let length = length.and_then(|length| length.to_str().ok()?.parse::<u64>().ok());
-        let is_large = match length {
-            Some(length) => length > LARGE_FORM_BYTES,
-            None => parts.headers.contains_key(header::TRANSFER_ENCODING),
-        };
-        // The semaphore is never closed.
-        let permit = if is_large {
-            adapter.large_form_permits.clone().acquire_owned().await.ok()
-        } else {
-            None
-        };
+        let (body, permit) = read_in_turn(body, &caller);
         let parameters = read_supported(Request::from_parts(parts, body), MAX_FORM_BYTES).await?;
         Ok(ConfigRequest {
             adapter: adapter.clone(),
