@@ -174,6 +174,9 @@ fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) 
     let scheme = if has_only_tls { "https" } else { "http" };
     let health_url = health_url(scheme, &record);
     let address = Address::new(record.host, record.port);
+    // Clients split a virtual address at commas, so `cart,bank` would be found as `bank`, which its author may not own.
+    let is_one_name = !service.contains(',') && service.trim() == service;
+    let vip_address = is_one_name.then(|| service.to_owned());
     let mut listed = InstanceInfo {
         home_page_url: Some(format!("{scheme}://{address}/")),
         secure_health_check_url: has_only_tls.then(|| health_url.clone()),
@@ -190,8 +193,8 @@ fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) 
             enabled: record.tls_port.is_some(),
         },
         metadata: record.metadata,
-        vip_address: Some(service.to_owned()),
-        secure_vip_address: Some(service.to_owned()),
+        secure_vip_address: vip_address.clone(),
+        vip_address,
         ..InstanceInfo::default()
     };
     set_times(&mut listed, times);
