@@ -115,6 +115,7 @@ impl Traffic {
                 service = service.id
             )));
         };
+        let target = self.kernel.test_call_target(caller, provider).await?;
         let event = AuditEvent::MethodCalled {
             instance: service.id.audited_instance(&provider.address),
             method: request.method.clone(),
@@ -126,6 +127,7 @@ impl Traffic {
         let url = service
             .url_of(provider)
             .edit()
+            .host(&Address::new(target.ip().to_string(), target.port()).url_host())
             .retain(|name, _| name == "token")
             .build();
         let timeout = request

@@ -340,6 +340,11 @@ impl Caller {
         &self.state.control
     }
 
+    /// Whether the server runs in development mode, in which every client is an administrator.
+    pub fn is_in_development_mode(&self) -> bool {
+        self.control().is_development()
+    }
+
     /// Whether the client runs on the server host.
     pub fn is_local(&self) -> bool {
         self.state.control.policy.is_local(self.origin())

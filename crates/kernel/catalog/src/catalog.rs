@@ -9,11 +9,11 @@ use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberError, MemberHandle};
 use orana_state::{AccountId, Command, CommandAction, CommandEffect, RejectionReason, State};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 
 use crate::deregistration::WithdrawalHistory;
 use crate::feed::ChangeFeed;
-use crate::health_check::ProbeSlots;
+use crate::health_check::{Lookups, ProbeSlots};
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
 use crate::subscriber::{ListReads, SubscriberSource};
@@ -27,8 +27,6 @@ const INDEX_INTERVAL: Duration = Duration::from_millis(50);
 /// After a round, the index rests this many times as long as the round took. So it has a tenth of one thread,
 /// however many writes arrive. A request updates what it needs at once.
 const INDEX_REST_FACTOR: u32 = 9;
-/// Limits the DNS lookups of health checks, because a lookup blocks a thread even after its check has timed out.
-const MAX_CONCURRENT_LOOKUPS: usize = 128;
 /// The memory for encoded lists that readers share. A list that does not fit is encoded for each request.
 const LIST_CACHE_BYTES: usize = 32 << 20;
 
@@ -58,7 +56,7 @@ pub struct Catalog {
     /// The HTTP clients that follow lists.
     pub list_reads: ListReads,
     fork_changes: watch::Sender<()>,
-    pub(crate) lookup_permits: Arc<Semaphore>,
+    pub(crate) lookups: Arc<Lookups>,
     pub(crate) probe_slots: ProbeSlots,
 }
 
@@ -94,7 +92,7 @@ impl Catalog {
             changes: watch::Sender::new(()),
             list_reads: ListReads::default(),
             fork_changes: watch::Sender::new(()),
-            lookup_permits: Arc::new(Semaphore::new(MAX_CONCURRENT_LOOKUPS)),
+            lookups: Arc::default(),
             probe_slots: ProbeSlots::default(),
             member,
             config,

@@ -19,13 +19,13 @@ use std::time::Duration;
 use ahash::RandomState;
 use orana_member::supervisor::Subtasks;
 use orana_state::setting::{CheckMethod, CheckOutcome, HealthCheck, InstanceKey, SettingWrite};
-use orana_state::{ClientProtocol, RejectionReason, ServiceDirectory};
-use tokio::sync::Semaphore;
+use orana_state::{AccountId, ClientProtocol, RejectionReason, ServiceDirectory};
 use tokio::time::Instant;
 
 pub(crate) use self::on_demand::ProbeSlots;
 pub use self::on_demand::{HttpProbe, ProbeOutcome, ProbeOwner};
 use self::probe::CheckResult;
+pub(crate) use self::probe::Lookups;
 use self::reach::AllowedTargets;
 use crate::{Author, Catalog, CatalogError, DEFAULT_CLUSTER, EntryRole, Instance, Listing, ServiceId};
 
@@ -135,7 +135,7 @@ impl Catalog {
                         next_search = now + SEARCH_INTERVAL;
                         instances = self.own_share(instances).await;
                     }
-                    start_due_checks(&mut instances, &mut checks, &self.lookup_permits, now);
+                    start_due_checks(&mut instances, &mut checks, &self.lookups, now);
                 }
                 Some((target, result)) = checks.join_next() => {
                     let Some(instance) = instances.get_mut(&target) else { continue };
@@ -282,7 +282,7 @@ impl Catalog {
 fn start_due_checks(
     instances: &mut CheckedInstances,
     checks: &mut Subtasks<(CheckTarget, CheckResult)>,
-    lookups: &Arc<Semaphore>,
+    lookups: &Arc<Lookups>,
     now: Instant,
 ) {
     for target in select_due(instances, MAX_RUNNING_CHECKS.saturating_sub(checks.count()), now) {
@@ -293,8 +293,9 @@ fn start_due_checks(
         let check = instance.check.clone();
         let reach = instance.reach.clone();
         let lookups = lookups.clone();
+        let owner = ProbeOwner::Account(AccountId::new(&instance.client));
         checks.spawn(async move {
-            let result = probe::run(&check, &target.instance.address(), &reach, &lookups).await;
+            let result = probe::run(&check, &target.instance.address(), &reach, &lookups, owner).await;
             (target, result)
         });
     }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use orana_access::{AccessControl, Caller};
 use orana_api::{ListRequest, Written};
 use orana_catalog::{
-    Author, Catalog, ConfigPlan, Exception, HttpProbe, Listing, ProbeOutcome, ProbeOwner, Records, UnrestrictedView,
-    View,
+    Author, Catalog, ConfigPlan, Exception, HttpProbe, Instance, Listing, ProbeOutcome, ProbeOwner, Records,
+    UnrestrictedView, View,
 };
 use orana_core::{BoxFuture, Revision};
 use orana_member::supervisor::Supervisor;
@@ -219,6 +219,14 @@ impl Kernel {
     /// Sends a health probe within the outbound policy and the owner's share of probes.
     pub async fn probe(&self, owner: ProbeOwner, target: &HttpProbe) -> ProbeOutcome {
         self.catalog.probe(owner, target).await
+    }
+
+    /// The address for a test call to a provider, within the outbound policy.
+    ///
+    /// # Errors
+    /// As [`Catalog::test_call_target`].
+    pub async fn test_call_target(&self, caller: &Caller, provider: &Instance) -> ApiResult<SocketAddr> {
+        Ok(self.catalog.test_call_target(caller, provider).await?)
     }
 
     /// Whether the server is stopping.

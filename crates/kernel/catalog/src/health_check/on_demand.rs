@@ -1,18 +1,17 @@
-//! One-off HTTP probes for staged rollouts and the readiness gate. They may reach the same networks as the health
-//! checks that remote clients configure.
+//! The connections that features open to registered instances: HTTP probes for staged rollouts and the readiness gate,
+//! and test calls. They follow the same outbound policy as health checks.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
-use orana_member::panic_policy::Mutex;
+use orana_access::{AccessDenied, Caller, FairQueue};
 use orana_state::{AccountId, Address};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::probe::{self, CHECK_TIMEOUT, CheckResult};
 use super::reach::AllowedTargets;
-use crate::Catalog;
+use crate::{Catalog, CatalogError, Instance, View};
 
 /// Spring's health endpoint asks each dependency of the application in turn.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -56,17 +55,11 @@ pub enum ProbeOwner {
 }
 
 /// Limits the probes that run at the same time.
-pub(crate) struct ProbeSlots {
-    all: Semaphore,
-    by_owner: Mutex<HashMap<ProbeOwner, Weak<Semaphore>>>,
-}
+pub(crate) struct ProbeSlots(FairQueue<ProbeOwner>);
 
 impl Default for ProbeSlots {
     fn default() -> ProbeSlots {
-        ProbeSlots {
-            all: Semaphore::new(MAX_RUNNING),
-            by_owner: Mutex::default(),
-        }
+        ProbeSlots(FairQueue::with_share(MAX_RUNNING, MAX_RUNNING_PER_OWNER))
     }
 }
 
@@ -77,28 +70,80 @@ impl ProbeOwner {
     }
 }
 
-impl ProbeSlots {
-    fn of_owner(&self, owner: ProbeOwner) -> Arc<Semaphore> {
-        let mut by_owner = self.by_owner.lock();
-        if let Some(slots) = by_owner.get(&owner).and_then(Weak::upgrade) {
-            return slots;
-        }
-        by_owner.retain(|_, slots| slots.strong_count() > 0);
-        let slots = Arc::new(Semaphore::new(MAX_RUNNING_PER_OWNER));
-        by_owner.insert(owner, Arc::downgrade(&slots));
-        slots
-    }
+/// Whether a service that the caller may not change had one of `addresses` before `provider` was registered. A process
+/// that registers both with one account does not count. `everything` is an unrestricted view.
+fn belongs_to_others(everything: &View, caller: &Caller, provider: &Instance, addresses: &[Address<'_>]) -> bool {
+    let since = |instance: &Instance| instance.registrations.iter().map(|one| one.registered_at).min();
+    let account = |instance: &Instance| {
+        let leases = instance.registrations.iter().filter_map(|one| one.lease);
+        everything.records().account_of_leases(leases)
+    };
+    let mut others = addresses.iter().flat_map(|address| everything.instances_at(address));
+    others.any(|(service, other)| {
+        let directory = service.id.directory();
+        !caller.may_write(&directory.namespace, &directory.path)
+            && since(other) <= since(provider)
+            && (account(other).is_none() || account(other) != account(provider))
+    })
 }
 
 impl Catalog {
+    /// The address to which the server may send a caller's test call for a provider. Connect to exactly this address,
+    /// because another lookup could have another result.
+    ///
+    /// # Errors
+    /// If the outbound policy excludes the address, another team registered it first, or its name does not resolve.
+    pub async fn test_call_target(
+        self: &Arc<Self>,
+        caller: &Caller,
+        provider: &Instance,
+    ) -> Result<SocketAddr, CatalogError> {
+        let target = &provider.address;
+        let refuse = |reason: &str| {
+            let denial = AccessDenied::Forbidden(format!("the server does not call `{target}`, because {reason}"));
+            CatalogError::from(caller.reject("call", &target.to_string(), denial))
+        };
+        // Like the loopback port itself, development mode trusts its callers.
+        let reach = if caller.is_local() || caller.is_in_development_mode() {
+            AllowedTargets::Everywhere
+        } else {
+            AllowedTargets::Networks(self.config.health_check_networks.clone())
+        };
+        let owner = ProbeOwner::new(caller.account_name().as_deref().map(AccountId::new), caller.name());
+        let resolving = probe::allowed_addresses(target, &reach, &self.lookups, owner);
+        let resolved = match timeout(RESPONSE_TIMEOUT, resolving).await {
+            Ok(Ok(resolved)) => resolved,
+            Ok(Err(CheckResult::OutOfReach)) => return Err(refuse("it is outside `health-check-networks`")),
+            _ => {
+                return Err(CatalogError::Conflict(format!(
+                    "the server cannot resolve `{}`",
+                    target.host
+                )));
+            }
+        };
+        // Providers usually listen on IPv4, even if their name has both kinds of addresses.
+        let chosen = *resolved.iter().find(|one| one.is_ipv4()).unwrap_or(&resolved[0]);
+        let addresses = [
+            target.clone(),
+            Address::new(chosen.ip().to_canonical().to_string(), chosen.port()),
+        ];
+        let everything = self.unrestricted_view().await?;
+        let asker = caller.clone();
+        let provider = provider.clone();
+        let is_foreign = caller.run_job(move || belongs_to_others(&everything, &asker, &provider, &addresses));
+        if is_foreign.await? {
+            return Err(refuse("a service outside your scopes registered that address first"));
+        }
+        Ok(chosen)
+    }
+
     /// Runs one probe, which takes at most four seconds once `owner` has a free slot. The caller bounds the number
     /// of probes that wait.
     pub async fn probe(&self, owner: ProbeOwner, target: &HttpProbe) -> ProbeOutcome {
-        let own_slots = self.probe_slots.of_owner(owner);
-        // The semaphores are never closed.
-        let _slots = (own_slots.acquire().await, self.probe_slots.all.acquire().await);
+        // Waiting never fails.
+        let _slot = self.probe_slots.0.acquire(owner.clone()).await;
         let reach = AllowedTargets::Networks(self.config.health_check_networks.clone());
-        let connecting = probe::connect(&target.address, &reach, &self.lookup_permits);
+        let connecting = probe::connect(&target.address, &reach, &self.lookups, owner);
         let stream = match timeout(CHECK_TIMEOUT, connecting).await {
             Ok(Ok(stream)) => stream,
             Ok(Err(CheckResult::OutOfReach)) => return ProbeOutcome::NotAllowed,

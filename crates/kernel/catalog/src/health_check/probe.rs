@@ -2,21 +2,33 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::sync::Arc;
 use std::time::Duration;
 
 use http::{HeaderName, HeaderValue, Request, StatusCode, header};
 use hyper_util::rt::TokioIo;
+use orana_access::FairQueue;
 use orana_state::Address;
 use orana_state::setting::{CheckMethod, HealthCheck};
 use tokio::net::TcpStream;
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
+use super::ProbeOwner;
 use super::reach::AllowedTargets;
 
 /// Time for a connection, and then for an answer.
 pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Each lookup blocks a thread.
+const MAX_LOOKUPS: usize = 128;
+
+/// The name lookups that are running. One that hangs outlasts its probe, so an owner can use only a share of them.
+pub(crate) struct Lookups(FairQueue<ProbeOwner>);
+
+impl Default for Lookups {
+    fn default() -> Lookups {
+        Lookups(FairQueue::with_share(MAX_LOOKUPS, MAX_LOOKUPS / 4))
+    }
+}
 
 /// The result of one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,10 +59,11 @@ pub(super) async fn run(
     check: &HealthCheck,
     address: &Address<'_>,
     reach: &AllowedTargets,
-    lookups: &Arc<Semaphore>,
+    lookups: &Lookups,
+    owner: ProbeOwner,
 ) -> CheckResult {
     let target = address.with_port(check.port.unwrap_or(address.port));
-    let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach, lookups)).await {
+    let stream = match timeout(CHECK_TIMEOUT, connect(&target, reach, lookups, owner)).await {
         Ok(Ok(stream)) => stream,
         Ok(Err(result)) => return result,
         Err(_) => return CheckResult::Unhealthy,
@@ -72,13 +85,10 @@ pub(super) async fn run(
 pub(super) async fn connect(
     target: &Address<'_>,
     reach: &AllowedTargets,
-    lookups: &Arc<Semaphore>,
+    lookups: &Lookups,
+    owner: ProbeOwner,
 ) -> Result<TcpStream, CheckResult> {
-    let mut addresses = resolve(target, lookups).await?;
-    addresses.retain(|address| reach.includes(address.ip()));
-    if addresses.is_empty() {
-        return Err(CheckResult::OutOfReach);
-    }
+    let addresses = allowed_addresses(target, reach, lookups, owner).await?;
     TcpStream::connect(&addresses[..])
         .await
         .map_err(|error| match error.kind() {
@@ -87,14 +97,26 @@ pub(super) async fn connect(
         })
 }
 
-async fn resolve(target: &Address<'_>, lookups: &Arc<Semaphore>) -> Result<Vec<SocketAddr>, CheckResult> {
+/// The addresses of a target that the outbound policy allows; never empty.
+pub(super) async fn allowed_addresses(
+    target: &Address<'_>,
+    reach: &AllowedTargets,
+    lookups: &Lookups,
+    owner: ProbeOwner,
+) -> Result<Vec<SocketAddr>, CheckResult> {
+    let mut addresses = resolve(target, lookups, owner).await?;
+    addresses.retain(|address| reach.includes(address.ip()));
+    if addresses.is_empty() {
+        return Err(CheckResult::OutOfReach);
+    }
+    Ok(addresses)
+}
+
+async fn resolve(target: &Address<'_>, lookups: &Lookups, owner: ProbeOwner) -> Result<Vec<SocketAddr>, CheckResult> {
     if let Ok(address) = target.host.parse::<IpAddr>() {
         return Ok(vec![SocketAddr::new(address, target.port)]);
     }
-    let permit = lookups
-        .clone()
-        .try_acquire_owned()
-        .map_err(|_| CheckResult::Postponed)?;
+    let permit = lookups.0.try_acquire(owner).ok_or(CheckResult::Postponed)?;
     let name = (target.host.to_string(), target.port);
     let lookup = orana_member::panic_policy::spawn_blocking(move || {
         let _permit = permit;
@@ -152,7 +174,7 @@ mod tests {
                 let _ = stream.write_all(format!("HTTP/1.1 {status}\r\n\r\n").as_bytes()).await;
             }
         });
-        let lookups = Arc::new(Semaphore::new(1));
+        let lookups = Lookups::default();
         let check = |method| HealthCheck { method, port: None };
         let tcp = check(CheckMethod::Tcp);
         let http = check(CheckMethod::Http {
@@ -160,31 +182,31 @@ mod tests {
             headers: Vec::new(),
         });
         assert_eq!(
-            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups).await,
+            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups, owner("dev")).await,
             CheckResult::Healthy
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups, owner("dev")).await,
             CheckResult::Healthy
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups, owner("dev")).await,
             CheckResult::Refused
         );
         assert_eq!(
-            run(&http, &address, &AllowedTargets::Everywhere, &lookups).await,
+            run(&http, &address, &AllowedTargets::Everywhere, &lookups, owner("dev")).await,
             CheckResult::Unhealthy
         );
         server.await.expect("the server ends");
         assert_eq!(
-            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups).await,
+            run(&tcp, &address, &AllowedTargets::Everywhere, &lookups, owner("dev")).await,
             CheckResult::Refused
         );
     }
 
     #[tokio::test]
     async fn no_spelling_of_loopback_is_reached_for_a_remote_client() {
-        let lookups = Arc::new(Semaphore::new(1));
+        let lookups = Lookups::default();
         let check = HealthCheck {
             method: CheckMethod::Tcp,
             port: None,
@@ -198,17 +220,30 @@ mod tests {
             "127.1",
         ] {
             let address = Address::new(host, 1);
-            let result = run(&check, &address, &AllowedTargets::Networks([].into()), &lookups).await;
+            let result = run(
+                &check,
+                &address,
+                &AllowedTargets::Networks([].into()),
+                &lookups,
+                owner("dev"),
+            )
+            .await;
             assert_eq!(result, CheckResult::OutOfReach, "{host}");
         }
     }
 
     #[tokio::test]
-    async fn only_host_names_are_postponed_at_the_lookup_limit() {
-        let exhausted = Arc::new(Semaphore::new(0));
-        let by_name = resolve(&Address::parse("localhost:1"), &exhausted).await;
-        assert_eq!(by_name, Err(CheckResult::Postponed));
-        assert!(resolve(&Address::parse("127.0.0.1:1"), &exhausted).await.is_ok());
+    async fn hanging_lookups_postpone_only_the_host_names_of_their_owner() {
+        let lookups = Lookups::default();
+        let _hanging = Vec::from_iter(std::iter::from_fn(|| lookups.0.try_acquire(owner("dev"))));
+        let resolved = async |target, namespace| resolve(&Address::parse(target), &lookups, owner(namespace)).await;
+        assert_eq!(resolved("localhost:1", "dev").await, Err(CheckResult::Postponed));
+        assert!(resolved("127.0.0.1:1", "dev").await.is_ok());
+        assert!(resolved("localhost:1", "prod").await.is_ok());
+    }
+
+    fn owner(namespace: &str) -> ProbeOwner {
+        ProbeOwner::new(None, namespace)
     }
 
     #[test]
