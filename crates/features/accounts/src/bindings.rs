@@ -1,8 +1,11 @@
 //! Converts role bindings between the API and the stored account.
 
-use orana_access::{AccessScopes, Account, AccountKind, InvalidBindings, Role, RoleBinding};
+use orana_access::{AccessScopes, Account, AccountKind, Caller, InvalidBindings, Role, RoleBinding};
 use orana_api::{TextList, accounts as api, message};
+use orana_catalog::Namespace;
 use orana_transport::{ApiError, ApiResult};
+
+use crate::Accounts;
 
 /// What a request says about the bindings of an account.
 pub(crate) enum BindingChange {
@@ -74,6 +77,19 @@ fn explain(error: InvalidBindings) -> ApiError {
                 "expected 1 to 32 role bindings; `admin` and `drainer` cannot be combined with others"
             ),
         ),
+    }
+}
+
+impl Accounts {
+    /// Warns of scopes that name no namespace. They are stored, because a client can create a namespace by writing to it.
+    pub(crate) async fn scope_warnings(&self, caller: &Caller, bindings: &[RoleBinding]) -> ApiResult<Vec<String>> {
+        let namespaces = Namespace::all(&self.kernel.view(caller).await?)?;
+        let existing = Vec::from_iter(namespaces.into_iter().map(|namespace| namespace.id));
+        let unmatched = bindings
+            .iter()
+            .flat_map(|binding| binding.scopes.unmatched_namespaces(&existing));
+        let warning = |name| format!("no namespace has the ID `{name}`; `orana namespace list` shows the IDs");
+        Ok(unmatched.map(warning).collect())
     }
 }
 

@@ -18,6 +18,7 @@ fn describe_group(group: &Group) -> UserGroup {
     UserGroup {
         name: group.name.clone(),
         bindings: describe_bindings(&group.bindings),
+        warnings: Vec::new(),
     }
 }
 
@@ -49,8 +50,11 @@ impl Accounts {
         let mut group = Group::new(parse_group_name(&request.name)?);
         BindingChange::new(request.role, request.scopes, request.bindings)?
             .apply_to(&mut group.bindings, AccountKind::External)?;
-        self.store_group(caller, AuditEvent::GroupAdded, request.reason, &group, group.save())
-            .await
+        let warnings = self.scope_warnings(caller, &group.bindings).await?;
+        let stored = self
+            .store_group(caller, AuditEvent::GroupAdded, request.reason, &group, group.save())
+            .await?;
+        Ok(UserGroup { warnings, ..stored })
     }
 
     /// Changes the role bindings of a group.
@@ -58,8 +62,11 @@ impl Accounts {
         let mut group = stored_group(&self.access.directory(caller)?, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?
             .apply_to(&mut group.bindings, AccountKind::External)?;
-        self.store_group(caller, AuditEvent::GroupUpdated, request.reason, &group, group.save())
-            .await
+        let warnings = self.scope_warnings(caller, &group.bindings).await?;
+        let stored = self
+            .store_group(caller, AuditEvent::GroupUpdated, request.reason, &group, group.save())
+            .await?;
+        Ok(UserGroup { warnings, ..stored })
     }
 
     /// Removes the role bindings of a group.

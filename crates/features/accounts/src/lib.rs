@@ -56,6 +56,7 @@ fn describe_user(account: &Account) -> User {
     User {
         name: account.name.clone(),
         bindings: describe_bindings(&account.bindings),
+        warnings: Vec::new(),
         short_password: account.has_short_password,
         digest_md5: account.has_digest_md5(),
         by_certificate: account.by_certificate,
@@ -162,9 +163,13 @@ impl Accounts {
         } else {
             (user, _) = self.set_password(user, request.password, request.digest_md5).await?;
         }
+        let warnings = self.scope_warnings(caller, &user.bindings).await?;
         self.store_account(caller, AuditEvent::UserAdded, request.reason, &user, vec![user.save()])
             .await?;
-        Ok(describe_user(&user))
+        Ok(User {
+            warnings,
+            ..describe_user(&user)
+        })
     }
 
     /// Changes a user.
@@ -187,6 +192,7 @@ impl Accounts {
             ));
         }
         check_password_strength(&user)?;
+        let warnings = self.scope_warnings(caller, &user.bindings).await?;
         self.store_account(
             caller,
             AuditEvent::UserUpdated,
@@ -195,7 +201,10 @@ impl Accounts {
             vec![user.save()],
         )
         .await?;
-        Ok(describe_user(&user))
+        Ok(User {
+            warnings,
+            ..describe_user(&user)
+        })
     }
 
     /// Changes the password of the caller, and starts a new session.

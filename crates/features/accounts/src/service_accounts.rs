@@ -43,9 +43,13 @@ impl Accounts {
     ) -> ApiResult<NewToken> {
         let mut account = new_account(AccountKind::Service, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
+        let warnings = self.scope_warnings(caller, &account.bindings).await?;
         let event = AuditEvent::ServiceAccountAdded;
-        self.add_token(caller, event, request.reason, account, request.duration)
-            .await
+        let mut created = self
+            .add_token(caller, event, request.reason, account, request.duration)
+            .await?;
+        created.account.warnings = warnings;
+        Ok(created)
     }
 
     /// Changes the permissions of a service account.
@@ -56,10 +60,14 @@ impl Accounts {
     ) -> ApiResult<ServiceAccount> {
         let mut account = stored_account(&self.access.directory(caller)?, AccountKind::Service, &request.name)?;
         BindingChange::new(request.role, request.scopes, request.bindings)?.apply(&mut account)?;
+        let warnings = self.scope_warnings(caller, &account.bindings).await?;
         let event = AuditEvent::ServiceAccountUpdated;
         self.store_account(caller, event, request.reason, &account, vec![account.save()])
             .await?;
-        Ok(describe_service_account(&self.access.directory(caller)?, &account))
+        Ok(ServiceAccount {
+            warnings,
+            ..describe_service_account(&self.access.directory(caller)?, &account)
+        })
     }
 
     /// Generates a second token. Only this response has it.
@@ -154,5 +162,6 @@ fn describe_service_account(directory: &AccountDirectory, account: &Account) -> 
         name: account.name.clone(),
         bindings: describe_bindings(&account.bindings),
         tokens: account.credentials.iter().map(describe).collect(),
+        warnings: Vec::new(),
     }
 }

@@ -118,6 +118,7 @@ fn describe_identity(directory: &AccountDirectory, identity: Identity) -> LoginT
         reason: reason.to_owned(),
     });
     let describe_group = |name: String| UserGroup {
+        warnings: Vec::new(),
         bindings: describe_bindings(&directory.combined_bindings(std::slice::from_ref(&name))),
         name,
     };

@@ -76,6 +76,10 @@ fn normalize(text: &str) -> Result<String, String> {
         None => ("", text.strip_prefix("write:").unwrap_or(text)),
     };
     match pattern.split_once(':').unwrap_or(("service", pattern)) {
+        // A script with an unset variable must not create a wider account than it meant to.
+        (_, "") => Err(format!(
+            "the scope `{text}` has no name; to grant a role everywhere, give no scope, or a binding without scopes"
+        )),
         ("service" | "application", name) => Ok(format!("{prefix}service:{name}")),
         ("namespace" | "group", _) => Ok(format!("{prefix}{pattern}")),
         ("path", path) if path.starts_with('/') => Ok(format!("{prefix}{}", pattern.trim_end_matches('/'))),
@@ -107,6 +111,15 @@ impl AccessScopes {
     /// The patterns, each with its kind.
     pub fn texts(&self) -> &[String] {
         &self.0
+    }
+
+    /// The patterns of the kind `namespace` that match none of these namespaces.
+    pub fn unmatched_namespaces<'s>(&'s self, existing: &'s [NamespaceId]) -> impl Iterator<Item = &'s str> {
+        let patterns = self.0.iter().map(|text| text.strip_prefix(READ_PREFIX).unwrap_or(text));
+        let matches = |pattern: &str, id: &NamespaceId| matches_with(pattern, id, |one, other| one == other);
+        patterns
+            .filter_map(|pattern| pattern.strip_prefix("namespace:"))
+            .filter(move |pattern| !existing.iter().any(|id| matches(pattern, id)))
     }
 
     /// Whether everything is allowed.
@@ -325,6 +338,9 @@ mod tests {
         for (case, text, count, is_valid) in [
             ("a name without a kind", "shop", 1, true),
             ("a path for reading", "read:path:/locks", 1, true),
+            ("an empty scope", "", 1, false),
+            ("an empty name", "namespace:", 1, false),
+            ("an empty scope for reading", "read:", 1, false),
             ("a relative path", "path:locks", 1, false),
             ("a misspelled kind", "namespaces:dev", 1, false),
             ("a misspelled kind for reading", "read:groups:pay", 1, false),

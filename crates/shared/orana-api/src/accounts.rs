@@ -61,11 +61,14 @@ impl FromStr for RoleBinding {
     fn from_str(text: &str) -> Result<RoleBinding, &'static str> {
         const EXPECTED: &str = "expected ROLE or ROLE=SCOPE,SCOPE, such as operator=namespace:test";
         let (role, scopes) = match text.split_once('=') {
-            Some((role, scopes)) => (role, Some(TextList::split(scopes).0)),
+            Some((role, scopes)) => (
+                role,
+                Some(Vec::from_iter(scopes.split(',').map(|scope| scope.trim().to_owned()))),
+            ),
             None => (text, None),
         };
         // `operator=$UNSET` in a script must not grant the role everywhere.
-        if scopes.as_ref().is_some_and(Vec::is_empty) {
+        if scopes.iter().flatten().any(String::is_empty) {
             return Err(EXPECTED);
         }
         Ok(RoleBinding {
@@ -92,6 +95,9 @@ pub struct User {
     pub by_certificate: bool,
     /// With single sign-on: the groups at the latest login, from which `bindings` follow. `null` for a local user.
     pub groups: Option<Vec<String>>,
+    /// What is probably wrong with its scopes. Only the response to a creation or an update has these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// An account for an application or a script. It logs in with a generated token.
@@ -104,6 +110,9 @@ pub struct ServiceAccount {
     pub bindings: Vec<RoleBinding>,
     /// One token, or two during a rotation, the older one first.
     pub tokens: Vec<Token>,
+    /// What is probably wrong with its scopes. Only the response to a creation or an update has these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// A token of a service account, without its secret.
@@ -152,6 +161,7 @@ pub struct AddUser {
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,
@@ -178,7 +188,8 @@ pub struct ChangeUser {
     pub password: Option<Secret>,
     /// Its role.
     pub role: Option<Role>,
-    /// The scopes in which the role applies; empty for all.
+    /// The scopes in which the role applies; an empty array for all.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,
@@ -231,6 +242,7 @@ pub struct AddServiceAccount {
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `service:shop*`, or `read:service:bank` for reading only.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,
@@ -265,7 +277,8 @@ pub struct ChangeServiceAccount {
     pub name: String,
     /// Its role.
     pub role: Option<Role>,
-    /// The scopes in which the role applies; empty for all.
+    /// The scopes in which the role applies; an empty array for all.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,

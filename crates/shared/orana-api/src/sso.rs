@@ -22,6 +22,9 @@ pub struct UserGroup {
     pub name: String,
     /// The permissions of its members. Empty in a login test if the group has none.
     pub bindings: Vec<RoleBinding>,
+    /// What is probably wrong with its scopes. Only the response to a creation or an update has these.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 list_request! {
@@ -51,6 +54,7 @@ pub struct AddGroup {
     /// `viewer` if absent.
     pub role: Option<Role>,
     /// The scopes in which the role applies, such as `namespace:test`.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,
@@ -69,7 +73,8 @@ pub struct ChangeGroup {
     pub name: String,
     /// Its role.
     pub role: Option<Role>,
-    /// The scopes in which the role applies; empty for all.
+    /// The scopes in which the role applies; an empty array for all.
+    #[serde(default, deserialize_with = "TextList::keeping_empty_items")]
     pub scopes: Option<TextList>,
     /// Several roles, each with its own scopes, instead of `role` and `scopes`.
     pub bindings: Option<Vec<RoleBinding>>,

@@ -194,6 +194,17 @@ impl TextList {
         TextList::trimmed(text.split(','))
     }
 
+    /// Deserializes a list in which dropping an empty item would change the meaning, so that the server can reject it.
+    pub(crate) fn keeping_empty_items<'de, D: serde::Deserializer<'de>>(
+        input: D,
+    ) -> Result<Option<TextList>, D::Error> {
+        let trim = |item: &str| item.trim().to_owned();
+        Ok(Option::<TextListForm>::deserialize(input)?.map(|form| match form {
+            TextListForm::Items(items) => TextList(items.iter().map(|item| trim(item)).collect()),
+            TextListForm::Joined(text) => TextList(text.split(',').map(trim).collect()),
+        }))
+    }
+
     fn trimmed<'a>(items: impl Iterator<Item = &'a str>) -> TextList {
         let items = items.map(str::trim).filter(|item| !item.is_empty());
         TextList(items.map(str::to_owned).collect())

@@ -90,6 +90,7 @@ impl GroupCommand {
             }
             GroupAction::Delete(GroupName { name }) => ("deleted", client.send(&RemoveGroup { name, reason: None })?),
         };
+        super::user::print_warnings(&group.warnings);
         let bindings = join_bindings(&group.bindings);
         client.report(&group, &format!("{verb} {} ({bindings})", group.name))
     }

@@ -88,6 +88,7 @@ impl ServiceAccountCommand {
                     duration,
                     reason: None,
                 })?;
+                super::user::print_warnings(&created.account.warnings);
                 client.report(&created, created.token.expose())
             }
             ServiceAccountAction::Update(account) => {
@@ -98,6 +99,7 @@ impl ServiceAccountCommand {
                     bindings: account.bindings.binding,
                     reason: None,
                 })?;
+                super::user::print_warnings(&account.warnings);
                 let bindings = join_bindings(&account.bindings);
                 client.report(&account, &format!("updated {} ({bindings})", account.name))
             }

@@ -119,6 +119,13 @@ pub(super) struct BindingArgs {
     pub(super) binding: Option<Vec<RoleBinding>>,
 }
 
+/// Prints what the server has found wrong with the scopes of an account or group.
+pub(super) fn print_warnings(warnings: &[String]) {
+    for warning in warnings {
+        print::note(format_args!("warning: {warning}"));
+    }
+}
+
 impl DataDirectory {
     fn find(&self, server: &ServerArgs) -> Result<PathBuf, CommandError> {
         if let Some(given) = &self.data {
@@ -216,6 +223,7 @@ impl UserCommand {
                     reason: None,
                 })?;
                 warn_of_short_password(&user);
+                print_warnings(&user.warnings);
                 client.report(&user, &describe("created", &user))
             }
             UserAction::Update {
@@ -233,6 +241,7 @@ impl UserCommand {
                     ..ChangeUser::default()
                 })?;
                 warn_of_short_password(&user);
+                print_warnings(&user.warnings);
                 client.report(&user, &describe("updated", &user))
             }
             UserAction::Delete { name } => {

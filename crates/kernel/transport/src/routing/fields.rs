@@ -85,7 +85,7 @@ impl FieldTable {
         self.kinds.contains_key(field)
     }
 
-    /// Whether an empty value removes an attribute of a configuration, or the scopes of an account.
+    /// Whether an empty value counts. It removes an attribute of a config, and is an error as the scopes of an account.
     fn can_be_cleared(&self, field: &str) -> bool {
         matches!(field, "description" | "tags" | "scopes") || (field == "application" && self.has("tags"))
     }
