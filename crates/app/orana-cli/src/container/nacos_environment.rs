@@ -31,6 +31,14 @@ const AUTH_VARIABLES: [&str; 9] = [
     AUTH_PROPERTIES[1],
     AUTH_PROPERTIES[2],
 ];
+/// The image of Nacos 3 does not start without these, because its console and admin API need a login by default.
+const NACOS_3_VARIABLES: [&str; 3] = [
+    "NACOS_AUTH_TOKEN",
+    "NACOS_AUTH_IDENTITY_KEY",
+    "NACOS_AUTH_IDENTITY_VALUE",
+];
+/// The variables that turn off those two logins.
+const OPERATOR_LOGIN_VARIABLES: [&str; 2] = ["NACOS_AUTH_ADMIN_ENABLE", "NACOS_AUTH_CONSOLE_ENABLE"];
 const DATABASE_PREFIXES: [&str; 4] = ["MYSQL_", "SPRING_DATASOURCE_", "SPRING_SQL_", "DB_"];
 const OTHER_PREFIXES: [&str; 10] = [
     "NACOS_",
@@ -100,6 +108,13 @@ impl NacosEnvironment {
         from_variables.chain(from_properties).any(|value| !is_false(value))
     }
 
+    /// Whether these are the variables of Nacos 3, with its default of a login for the console or the admin API.
+    pub(super) fn implies_operator_login(&self) -> bool {
+        let is_off = |name: &str| self.get(name).is_some_and(is_false);
+        NACOS_3_VARIABLES.into_iter().any(|name| self.get(name).is_some())
+            && !OPERATOR_LOGIN_VARIABLES.into_iter().all(is_off)
+    }
+
     /// The value, if `assignment` sets one of the [`AUTH_PROPERTIES`]. Resolves the placeholder `${VARIABLE:default}`.
     fn auth_property<'a>(&'a self, assignment: &'a str) -> Option<&'a str> {
         let rest = AUTH_PROPERTIES
@@ -146,7 +161,8 @@ impl NacosEnvironment {
         let mut names = Vec::new();
         for name in self.variables.keys().map(String::as_str) {
             let is_port = [APPLICATION_PORT, CONSOLE_PORT].contains(&name) && self.port(name).is_some();
-            let is_used = is_port || AUTH_VARIABLES.contains(&name) || CONTEXT_PATH_VARIABLES.contains(&name);
+            let selects_mode = AUTH_VARIABLES.contains(&name) || NACOS_3_VARIABLES.contains(&name);
+            let is_used = is_port || selects_mode || CONTEXT_PATH_VARIABLES.contains(&name);
             if !is_used && prefixes.iter().any(|prefix| name.starts_with(prefix)) {
                 names.push(name);
             }

@@ -47,6 +47,8 @@ pub(super) struct StartPlan {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StartMode {
     Development,
+    /// Replaces a Nacos 3 server with its defaults: applications are anonymous, and operators log in.
+    OperatorLogin,
     /// Replaces a Nacos server that requires a login.
     Authenticated,
     /// No Nacos setting selects a mode. Orana's own settings decide, and by default they let no client in.
@@ -77,6 +79,7 @@ impl ContainerFacts {
     pub(super) fn selects_development(&self) -> bool {
         self.nacos.is_standalone()
             && !self.nacos.enables_auth()
+            && !self.nacos.implies_operator_login()
             && !self.is_given("dev")
             // Someone who configures how clients log in does not expect an open server.
             && !self.is_given("plain-logins")
@@ -115,6 +118,8 @@ fn select_mode(facts: &ContainerFacts) -> Result<StartMode, &'static str> {
     }
     Ok(if config.dev || (facts.selects_development() && !facts.has_accounts) {
         StartMode::Development
+    } else if facts.nacos.is_standalone() && facts.nacos.implies_operator_login() && !facts.nacos.enables_auth() {
+        StartMode::OperatorLogin
     } else if facts.nacos.is_standalone() || facts.nacos.enables_auth() {
         StartMode::Authenticated
     } else {
@@ -150,7 +155,10 @@ fn defaults(facts: &ContainerFacts, mode: StartMode, data: &Path) -> Vec<(String
     }
     match mode {
         StartMode::Development => set("dev", "true"),
-        StartMode::Authenticated => {
+        StartMode::OperatorLogin | StartMode::Authenticated => {
+            if mode == StartMode::OperatorLogin {
+                set("anonymous", "nacos");
+            }
             set("console-on-nacos-port", "true");
             // Nacos accepts passwords without TLS, and without certificates there is no other way to log in.
             if facts.given.config.certificates.is_none() {
@@ -183,6 +191,12 @@ fn warnings(facts: &ContainerFacts, mode: StartMode, data: &Path) -> Vec<String>
         StartMode::Authenticated if facts.has_accounts => {
             warnings.push("authentication stays enabled because the data directory has users or tokens".to_owned());
         }
+        StartMode::OperatorLogin if config.first_administrator_password_file.is_none() => warnings.push(
+            "as in Nacos 3, applications need no login, but the console and the admin API do. There is no default \
+             account. After the first start, create the administrator with `docker exec -it CONTAINER orana user setup \
+             admin`. For development without any login, set ORANA_DEV=true"
+                .to_owned(),
+        ),
         StartMode::Authenticated if config.first_administrator_password_file.is_none() => warnings.push(
             "authentication is enabled, and there is no default account. After the first start, create the \
              administrator with `docker exec -it CONTAINER orana user setup admin`"

@@ -18,6 +18,8 @@ struct TestContainer {
 #[derive(Debug, PartialEq)]
 enum Access {
     Open,
+    /// Applications are anonymous, and operators need a password.
+    OperatorPassword,
     Password,
     /// No client gets in without TLS.
     Closed,
@@ -56,8 +58,9 @@ impl TestContainer {
     fn access(self) -> Access {
         match self.start() {
             Err(_) => Access::DoesNotStart,
-            Ok((config, _)) if config.dev || config.anonymous.as_ref().is_some_and(|open| !open.is_empty()) => {
-                Access::Open
+            Ok((config, _)) if config.dev => Access::Open,
+            Ok((config, _)) if config.anonymous.as_ref().is_some_and(|open| !open.is_empty()) => {
+                Access::OperatorPassword
             }
             Ok((config, _)) if config.plain_logins.is_empty() => Access::Closed,
             Ok(_) => Access::Password,
@@ -75,7 +78,23 @@ fn the_variables_select_the_mode() {
         ("NACOS_AUTH_ENABLE=false", Closed),
         ("MODE=standalone", Open),
         ("MODE=standalone NACOS_AUTH_ENABLE=", Open),
-        ("MODE=standalone NACOS_AUTH_ENABLE=False NACOS_AUTH_TOKEN=x", Open),
+        ("MODE=standalone NACOS_AUTH_ENABLE=False", Open),
+        (
+            "MODE=standalone NACOS_AUTH_ENABLE=False NACOS_AUTH_TOKEN=x",
+            OperatorPassword,
+        ),
+        (
+            "MODE=standalone NACOS_AUTH_IDENTITY_KEY=k NACOS_AUTH_ADMIN_ENABLE=false",
+            OperatorPassword,
+        ),
+        (
+            "MODE=standalone NACOS_AUTH_TOKEN=x NACOS_AUTH_ADMIN_ENABLE=false NACOS_AUTH_CONSOLE_ENABLE=false",
+            Open,
+        ),
+        ("MODE=standalone NACOS_AUTH_TOKEN=x NACOS_AUTH_ENABLE=true", Password),
+        ("MODE=standalone NACOS_AUTH_TOKEN=x ORANA_ANONYMOUS=none", Password),
+        ("MODE=standalone NACOS_AUTH_TOKEN=x ORANA_DEV=true", Open),
+        ("NACOS_AUTH_TOKEN=x", Closed),
         ("MODE=standalone NACOS_SERVERS=a:8848", Open),
         ("ORANA_DEV=true", Open),
         ("NACOS_AUTH_ENABLE=true", Password),
@@ -232,10 +251,11 @@ fn ignored_variables_are_logged_once_and_without_their_values() {
         ..container("MODE=standalone PATH=/bin JVM_XMS=1g NACOS_AUTH_TOKEN=s3cret MYSQL_SERVICE_PASSWORD=s3cret")
     };
     let (_, warnings) = case.start().unwrap();
-    assert_eq!(warnings.len(), 2, "{warnings:?}");
-    assert!(warnings[0].ends_with(": JVM_XMS, NACOS_AUTH_TOKEN"));
+    assert_eq!(warnings.len(), 3, "{warnings:?}");
+    assert!(warnings[0].ends_with(": JVM_XMS"));
     assert!(warnings[1].starts_with("ignoring MYSQL_SERVICE_PASSWORD:"));
     assert!(warnings[1].contains("orana config import FILE.sql"));
+    assert!(warnings[2].contains("orana user setup admin"));
     assert!(!warnings.concat().contains("s3cret"));
 }
 
