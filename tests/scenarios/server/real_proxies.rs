@@ -104,6 +104,7 @@ fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
                         proxy_set_header Host $http_host;
                         proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
                         proxy_set_header X-Forwarded-Proto $scheme;
+                        proxy_set_header Forwarded '';
                     }}
                 }}
             }}"
@@ -122,6 +123,8 @@ fn nginx_ends_tls_and_mounts_the_console_below_a_path() {
                 "127.9.0.7",
                 "--header",
                 "X-Forwarded-For: 10.6.6.6",
+                "--header",
+                "Forwarded: for=10.6.6.6",
                 "--user",
                 &user,
             ];

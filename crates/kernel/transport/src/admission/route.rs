@@ -2,7 +2,7 @@
 //! any proxy has said something always counts: such a client is not local.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use axum::http::{HeaderMap, HeaderName, header};
 use ipnet::IpNet;
@@ -88,9 +88,10 @@ impl TrustedProxies {
         }
         let listed = self.first_stranger(peer, &items(headers, "x-forwarded-for"));
         let standard = self.first_stranger(peer, &forwarded_values(headers, "for"));
-        // A proxy that writes one header passes the other one on, so a client can have invented either.
+        // A proxy that writes one header passes the other one on, so a client can have invented either. Such a
+        // client must not get the proxy's own address, where its failed logins would lock out a local administrator.
         let client = match (listed, standard) {
-            (Some(listed), Some(standard)) if listed != standard => peer,
+            (Some(listed), Some(standard)) if listed != standard => Ipv4Addr::UNSPECIFIED.into(),
             _ => listed.or(standard).unwrap_or(peer),
         };
         route.client.set_ip(client);
@@ -203,7 +204,7 @@ mod tests {
             (
                 "10.0.0.1",
                 "forwarded: for=1.1.1.1\nx-forwarded-for: 6.6.6.6",
-                "10.0.0.1",
+                "0.0.0.0",
             ),
             ("10.0.1.1", "x-forwarded-for: 6.6.6.6", "10.0.1.1"),
         ] {
