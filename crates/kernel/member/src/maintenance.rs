@@ -75,9 +75,10 @@ pub(crate) async fn run(member: Weak<LocalMember>, config: MemberConfig) {
         }
         report_disconnections(&member, now);
         fail_late_commands(&member, config.write_timeout, now);
+        let fork = || member.provisional.clone_fork();
         member
             .state_guard
-            .review(&member.proposer, member.raft.leader(), Instant::now());
+            .review(&member.proposer, fork, member.raft.leader(), Instant::now());
         if leader.is_own() && member.raft.has_quorum() {
             member.state_guard.announce_threshold(&member.proposer);
         }

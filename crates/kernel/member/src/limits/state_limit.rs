@@ -171,8 +171,15 @@ impl StateGuard {
         }
     }
 
-    /// Warns, measures the namespaces, and at the leader frees memory.
-    pub(crate) fn review(&self, proposer: &Proposer, leader: Leadership, now: Instant) {
+    /// Warns, measures the namespaces, and at the leader frees memory. `fork` returns the state with the provisional
+    /// registrations, if there are any, because they count toward the quotas.
+    pub(crate) fn review(
+        &self,
+        proposer: &Proposer,
+        fork: impl FnOnce() -> Option<State>,
+        leader: Leadership,
+        now: Instant,
+    ) {
         let used = proposer.replica().memory_bytes();
         let limit = self.limits.max_bytes;
         let is_nearly_full = StateUsage {
@@ -200,7 +207,7 @@ impl StateGuard {
         block_in_place(|| {
             let state = proposer.replica().state.read().clone();
             if has_quotas {
-                let measured = state.namespace_bytes();
+                let measured = fork().as_ref().unwrap_or(&state).namespace_bytes();
                 *self.namespace_bytes.lock() = measured;
             }
             if must_free {

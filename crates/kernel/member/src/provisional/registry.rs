@@ -47,6 +47,11 @@ impl ProvisionalRegistry {
         *self.mode.borrow()
     }
 
+    /// A copy of the state with the provisional registrations; `None` if there are none.
+    pub(crate) fn clone_fork(&self) -> Option<orana_state::State> {
+        self.read(|overlay| overlay.state.clone())
+    }
+
     pub(super) fn has_overlay(&self) -> bool {
         self.has_overlay.load(Ordering::Acquire)
     }
