@@ -238,6 +238,35 @@ impl MemberHandle {
         Ok(())
     }
 
+    /// Keeps a polling client from reading an outdated config after another member has announced a newer one. Unless the
+    /// other members are known to be down, a member without quorum refuses the first reads, and all reads after
+    /// [`MemberHandle::note_other_config_version`]. `reader` identifies the client and the config.
+    ///
+    /// # Errors
+    /// The client must try another member.
+    pub fn admit_config_read(&self, reader: impl Hash) -> Result<(), MemberError> {
+        let cluster = &self.local.cluster;
+        if self.may_miss_writes() && cluster.connections.sheds_config_read(reader, Instant::now()) {
+            return Err(MemberError::NoQuorum);
+        }
+        Ok(())
+    }
+
+    /// Records that a polling client has a version of a config that this member does not have.
+    pub fn note_other_config_version(&self, reader: impl Hash) {
+        if self.may_miss_writes() {
+            self.local
+                .cluster
+                .connections
+                .note_other_version(reader, Instant::now());
+        }
+    }
+
+    fn may_miss_writes(&self) -> bool {
+        let cluster = &self.local.cluster;
+        !cluster.has_quorum() && cluster.can_others_lead()
+    }
+
     /// Whether a client on `host` may open a session here. If only the other members may have quorum, a host has to
     /// keep asking, because its writes would fail, and a session that the log lacks cannot move to another member.
     pub fn admit_session(&self, host: IpAddr, now: Instant) -> bool {

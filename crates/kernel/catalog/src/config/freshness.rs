@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use orana_access::Caller;
 use orana_member::{LeaderError, MemberError};
 
-use crate::{Catalog, CatalogError};
+use crate::{Catalog, CatalogError, ConfigId};
 
 /// Nacos clients wait 3 seconds for a response.
 const MAX_CATCH_UP_TIME: Duration = Duration::from_secs(2);
@@ -38,4 +39,30 @@ impl Catalog {
             Err(MemberError::NoLeader(LeaderError::NotResponding).into())
         }
     }
+
+    /// [`Catalog::prepare_config_read`] for a client that polls. Behind a load balancer, its read can reach another member
+    /// than the one that announced the change.
+    ///
+    /// # Errors
+    /// If the client should try another member.
+    pub async fn prepare_polled_read(&self, caller: &Caller, id: &ConfigId) -> Result<(), CatalogError> {
+        // An election is over before the client gives up, and some clients do not ask twice.
+        if self.member.may_be_isolated() {
+            let _ = tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up()).await;
+        }
+        if !self.prepare_config_read().await? {
+            self.member.admit_config_read(polling_reader(caller, id))?;
+        }
+        Ok(())
+    }
+
+    /// Records that a polling client listens to a config with another version than this member's.
+    pub fn note_other_version(&self, caller: &Caller, id: &ConfigId) {
+        self.member.note_other_config_version(polling_reader(caller, id));
+    }
+}
+
+/// The account is a part of it, so that no client can speak for another team's behind the same NAT address.
+fn polling_reader<'a>(caller: &'a Caller, id: &'a ConfigId) -> impl std::hash::Hash + 'a {
+    (caller.origin().address, caller.name(), id)
 }

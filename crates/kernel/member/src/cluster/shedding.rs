@@ -39,6 +39,9 @@ const SESSION_REJECTION_PERIOD: Duration = Duration::from_secs(2);
 /// How long such a host then gets sessions, before it has to look for another member again.
 const SESSION_ADMISSION_PERIOD: Duration = Duration::from_secs(10);
 
+/// How many reads of a config a polling client is refused before it gets one. The Java and Go clients try three times.
+const REFUSED_CONFIG_READS: u32 = 2;
+
 /// Closes a connection. It must not block.
 type CloseFunction = Box<dyn Fn() + Send + Sync>;
 
@@ -65,6 +68,8 @@ struct TrackedTable {
     expected: HashMap<u64, ExpectedClients>,
     /// The hosts that have asked for a new session while this member was isolated.
     session_requests: HashMap<IpAddr, SessionRequests>,
+    /// The polling clients that have asked for a config while this member was isolated, by the hash of client and config.
+    config_readers: HashMap<u64, ConfigReader>,
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
     has_rejected_writes: bool,
@@ -148,6 +153,26 @@ impl SessionRequests {
     }
 }
 
+/// What an isolated member knows about one polling client and one config.
+#[derive(Clone, Copy)]
+struct ConfigReader {
+    last: Instant,
+    refusals: u32,
+    /// When the client last listened with a version that this member does not have.
+    had_other_version_at: Option<Instant>,
+}
+
+impl ConfigReader {
+    /// Records a read, and returns whether it is served. A client that has another version is running, and this member's
+    /// version may be older. Any other client that keeps asking may be starting, and may reach no other member.
+    fn admit(&mut self, now: Instant) -> bool {
+        let is_running = self.had_other_version_at.is_some_and(|at| now < at + RETURN_TIMEOUT);
+        let is_served = !is_running && self.refusals >= REFUSED_CONFIG_READS;
+        self.refusals = if is_served { 0 } else { self.refusals.saturating_add(1) };
+        is_served
+    }
+}
+
 /// How long a connection stays open after its member has lost quorum.
 ///
 /// The leader received the last renewal at most a third of the lease period before the partition. Disconnecting the
@@ -208,6 +233,21 @@ impl ConnectionTracker {
         !requests.or_insert(SessionRequests::new(now)).admit(now)
     }
 
+    /// Whether a polling client's read of a config must be refused now. `reader` identifies the client and the config.
+    pub(crate) fn sheds_config_read(&self, reader: impl Hash, now: Instant) -> bool {
+        let reader = self.hasher.hash_one(reader);
+        let mut table = self.table.lock();
+        table.config_reader(reader, now).is_none_or(|reader| !reader.admit(now))
+    }
+
+    /// Records that a polling client listens to a config with a version that this member does not have.
+    pub(crate) fn note_other_version(&self, reader: impl Hash, now: Instant) {
+        let reader = self.hasher.hash_one(reader);
+        if let Some(reader) = self.table.lock().config_reader(reader, now) {
+            reader.had_other_version_at = Some(now);
+        }
+    }
+
     /// The number of connections through `proxy`, or through none, that have been open since before `time`.
     pub(crate) fn open_since(&self, proxy: Option<IpAddr>, time: Instant) -> usize {
         let table = self.table.lock();
@@ -243,6 +283,7 @@ impl ConnectionTracker {
         table
             .session_requests
             .retain(|_, requests| now < requests.last + RETURN_TIMEOUT);
+        table.config_readers.retain(|_, reader| now < reader.last + MAX_BACKOFF);
         let due = table.take_connections(|tracked| {
             now >= tracked.arrived.max(since) + tracked.grace_period && !tracked.is_in_backoff(now)
         });
@@ -263,6 +304,7 @@ impl ConnectionTracker {
         table.has_rejected_writes = false;
         table.expected = HashMap::new();
         table.session_requests = HashMap::new();
+        table.config_readers = HashMap::new();
         for tracked in table.connections.values_mut() {
             tracked.backoff = None;
         }
@@ -291,6 +333,20 @@ impl TrackedEntry {
 }
 
 impl TrackedTable {
+    /// `None` if the table is full.
+    fn config_reader(&mut self, reader: u64, now: Instant) -> Option<&mut ConfigReader> {
+        if self.config_readers.len() >= MAX_EXPECTED_CLIENTS && !self.config_readers.contains_key(&reader) {
+            return None;
+        }
+        let reader = self.config_readers.entry(reader).or_insert(ConfigReader {
+            last: now,
+            refusals: 0,
+            had_other_version_at: None,
+        });
+        reader.last = now;
+        Some(reader)
+    }
+
     fn note_shed(&mut self, tracked: &TrackedEntry, now: Instant) {
         self.expect(tracked.client, Backoff::next(tracked.backoff, random(), now), now);
         self.moved_at = Some(now);
@@ -475,5 +531,20 @@ mod tests {
         assert!(!connections.sheds_poll("a", now));
         connections.shed(now, now);
         assert_eq!([0; 3].map(|_| connections.sheds_poll("a", now)), [true, false, true]);
+    }
+
+    #[test]
+    fn a_config_is_served_to_a_client_that_keeps_asking_unless_it_has_another_version() {
+        let tracker = ConnectionTracker::default();
+        let start = Instant::now();
+        let refusals = |reader, now| [(); 6].map(|()| tracker.sheds_config_read(reader, now));
+        assert_eq!(refusals("starting", start), [true, true, false, true, true, false]);
+
+        tracker.note_other_version("running", start);
+        assert_eq!(refusals("running", start), [true; 6]);
+        assert!(
+            !tracker.sheds_config_read("running", start + RETURN_TIMEOUT),
+            "it has restarted"
+        );
     }
 }

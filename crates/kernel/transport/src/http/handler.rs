@@ -12,6 +12,7 @@ use axum::http::{HeaderValue, StatusCode, Uri, Version, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use http_body::Body as _;
 use orana_access::Role;
+use orana_member::MemberHandle;
 use orana_member::panic_policy::{Mutex, isolate_future};
 use tower::ServiceExt;
 
@@ -78,7 +79,9 @@ impl ConnectionHandler {
             forbid_embedding(response.headers_mut());
         }
         // A load balancer picks a member per connection, so a client needs a new connection to reach another member.
-        let is_shedding = self.site.routes.get().is_some_and(|routes| routes.member.is_shedding());
+        let is_refused = response.status() == StatusCode::SERVICE_UNAVAILABLE;
+        let sheds = |member: &MemberHandle| member.is_shedding() || (is_refused && !member.has_quorum());
+        let is_shedding = self.site.routes.get().is_some_and(|routes| sheds(&routes.member));
         if version == Version::HTTP_11 && (is_shedding || self.client.is_near_deadline(Instant::now())) {
             let close = HeaderValue::from_static("close");
             response.headers_mut().insert(header::CONNECTION, close);

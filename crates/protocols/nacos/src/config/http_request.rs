@@ -77,7 +77,9 @@ impl ConfigRequest {
 
     /// As [`ConfigRequest::config`], for a client that may have seen a newer version at another member.
     pub(super) async fn current_config(&self) -> Result<Config, ConfigError> {
-        self.catalog().prepare_config_read().await?;
+        self.catalog()
+            .prepare_polled_read(&self.caller, &self.config_id()?)
+            .await?;
         self.config()
     }
 

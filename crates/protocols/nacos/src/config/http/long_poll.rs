@@ -1,5 +1,6 @@
 //! The long poll of clients of Nacos 1.x: the response arrives when one of their configurations has changed.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, StatusCode};
@@ -12,9 +13,9 @@ use orana_wire::nacos::config::NacosConfigKey;
 use orana_wire::nacos::long_poll::{read_listening_configs, write_changed_configs};
 
 use super::{ApiVersion, failure};
-use crate::config::ConfigError;
 use crate::config::http_request::ConfigRequest;
 use crate::config::polled_configs::LongPoll;
+use crate::config::{ConfigError, config_id_of_key};
 
 /// Maximum number of configurations of one request.
 const MAX_CONFIGS: usize = 10_000;
@@ -24,8 +25,8 @@ const MIN_TIMEOUT: Duration = Duration::from_secs(10);
 const QUORUM_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) async fn listen(request: ConfigRequest) -> Response {
-    let poll = match open(&request) {
-        Ok(poll) => poll,
+    let (poll, held) = match open(&request) {
+        Ok(opened) => opened,
         Err(error) => return failure(ApiVersion::V1, &error),
     };
     let client = request.client();
@@ -34,12 +35,23 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
     let must_not_wait = request.header("Long-Pulling-Timeout-No-Hangup") == Some("true");
     let address = request.caller.origin().address;
     let adapter = request.adapter.clone();
+    let caller = request.caller.clone();
     // The form with all keys is not needed while the request waits.
     drop(request);
     // The client may have a newer version than this member. `None` if this member cannot tell.
     let confirmed_changes = async || {
         let is_certain = poll.changed_keys(&client).is_empty() || adapter.catalog.confirm_current().await;
-        is_certain.then(|| poll.changed_keys(&client))
+        let keys = poll.changed_keys(&client);
+        if !is_certain {
+            for id in keys
+                .iter()
+                .filter(|key| held.contains(**key))
+                .filter_map(|key| config_id_of_key(key).ok())
+            {
+                adapter.catalog.note_other_version(&caller, &id);
+            }
+        }
+        is_certain.then_some(keys)
     };
     let Some(timeout) = timeout else {
         return handle_short_poll(&confirmed_changes().await.unwrap_or_default());
@@ -76,7 +88,8 @@ pub(super) async fn listen(request: ConfigRequest) -> Response {
     write_changed_configs(keys).into_response()
 }
 
-fn open(request: &ConfigRequest) -> Result<LongPoll, ConfigError> {
+/// Also returns the keys of which the client has a version, if this member has no quorum.
+fn open(request: &ConfigRequest) -> Result<(LongPoll, HashSet<NacosConfigKey>), ConfigError> {
     let text = request.parameters.find(&["Listening-Configs"]).unwrap_or_default();
     let contexts =
         read_listening_configs(text).map_err(|error| ConfigError::Invalid(format!("invalid probeModify: {error}")))?;
@@ -98,7 +111,19 @@ fn open(request: &ConfigRequest) -> Result<LongPoll, ConfigError> {
         client: Some(request.client()),
     };
     let polls = &request.adapter.long_polls;
-    polls.open(request.catalog(), &request.caller, contexts, listener)
+    let mut held = HashSet::new();
+    if !request.catalog().member().has_quorum() {
+        held.extend(
+            contexts
+                .iter()
+                .filter(|context| !context.md5.is_empty())
+                .map(|context| context.key.clone()),
+        );
+    }
+    Ok((
+        polls.open(request.catalog(), &request.caller, contexts, listener)?,
+        held,
+    ))
 }
 
 /// Clients that do not wait find the keys in the headers.
