@@ -110,6 +110,8 @@ pub(crate) struct ClusterMember {
     is_leader_isolated: AtomicBool,
     /// Set while quorum has been missing for longer than an election takes.
     rejects_writes: AtomicBool,
+    /// Whether this process has been a voter.
+    has_voted: AtomicBool,
     /// The last time at which that was so, or the start.
     outage_at: Mutex<Instant>,
     pub(crate) connections: Arc<ConnectionTracker>,
@@ -220,6 +222,7 @@ impl ClusterMember {
             formation: Mutex::default(),
             is_leader_isolated: AtomicBool::new(false),
             rejects_writes: AtomicBool::new(false),
+            has_voted: AtomicBool::new(false),
             outage_at: Mutex::new(Instant::now()),
             connections: Arc::default(),
             quorum_contact: Mutex::default(),
@@ -397,6 +400,15 @@ impl ClusterMember {
         let members = self.raft.members();
         let mut voters = members.iter().filter(|(one, _)| one.role != MemberRole::Learner);
         voters.any(|(one, _)| one.member == self.member)
+    }
+
+    /// Whether this member has joined, but does not vote yet. Once false, it stays false, so that the failure of another
+    /// member cannot make this one unready.
+    pub(crate) fn awaits_vote(&self) -> bool {
+        if !self.has_voted.load(Ordering::Relaxed) && self.raft.has_vote(self.member) {
+            self.has_voted.store(true, Ordering::Relaxed);
+        }
+        !self.has_voted.load(Ordering::Relaxed)
     }
 
     /// Starts the tasks of a member.

@@ -289,7 +289,10 @@ impl MemberHandle {
     /// members may be in the same state, and clients can still read and register.
     pub fn reason_not_ready(&self) -> Option<String> {
         let unfit = self.local.cluster.health.lock().unfit;
-        self.removal().or_else(|| unfit.map(|reason| reason.to_string()))
+        let reason = self.removal().or_else(|| unfit.map(|reason| reason.to_string()));
+        // An operator who replaces one member after the other goes on when this one is ready.
+        let joining = "this member has joined the cluster, but does not count toward quorum yet";
+        reason.or_else(|| self.local.cluster.awaits_vote().then(|| joining.to_owned()))
     }
 
     /// The time against which to judge whether stored data has expired. It is [`wall_time`](crate::wall_time), except

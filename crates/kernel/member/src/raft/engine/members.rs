@@ -65,6 +65,14 @@ impl RaftEngine {
         Some((since, members.get_node(&member.0).is_some()))
     }
 
+    /// Whether a member votes. While the voters are being changed, a new one does not count yet, because the old ones
+    /// still need a quorum without it.
+    pub(crate) fn has_vote(&self, member: MemberId) -> bool {
+        let members = self.metrics().membership_config;
+        let old_voters = members.membership().get_joint_config().first();
+        old_voters.is_some_and(|voters| voters.contains(&member.0))
+    }
+
     /// Whether the cluster has more than one member.
     pub(crate) fn has_other_members(&self) -> bool {
         self.context.has_other_members.load(Ordering::Relaxed)
