@@ -26,6 +26,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
 /// Interval at which the server checks whether the other member may stay connected.
 const MEMBER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// A connection without calls is closed after this time. A live member renews its handshake every two seconds, but the
+/// close of one that gave up during a partition never arrives.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(60);
 /// Caps peer connections. A cluster of nine needs fewer than 40, and non-members never get past the handshake.
 const MAX_CONNECTIONS: usize = 192 + MAX_PENDING_HANDSHAKES;
 /// Maximum number of calls of one connection that are executed at the same time.
@@ -214,6 +217,7 @@ async fn execute_calls(
         let mut running = FuturesUnordered::new();
         let mut checks = tokio::time::interval(MEMBER_CHECK_INTERVAL);
         let mut was_rejected = false;
+        let mut active_at = tokio::time::Instant::now();
         loop {
             let (number, result) = tokio::select! {
                 biased;
@@ -233,7 +237,10 @@ async fn execute_calls(
                     running.push(async move { (number, result.await) });
                     continue;
                 }
-                _ = checks.tick() => {
+                now = checks.tick() => {
+                    if running.is_empty() && now > active_at + MAX_IDLE_TIME {
+                        return Err(Error::new(ErrorKind::TimedOut, "the member has sent nothing for a minute"));
+                    }
                     let is_rejected = service.admit(&peer).is_err();
                     // A member that has just joined may be known here a moment later.
                     if is_rejected && was_rejected {
@@ -248,6 +255,7 @@ async fn execute_calls(
                     return writer.flush().await;
                 }
             };
+            active_at = tokio::time::Instant::now();
             let (kind, body) = match result {
                 Ok(body) => (FrameKind::Response, body),
                 Err(error) => (FrameKind::Failure, postcard::to_allocvec(&error).map_err(Error::other)?),

@@ -287,3 +287,19 @@ async fn an_older_peer_is_rejected_with_advice_to_export_its_data() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_silent_member_is_disconnected_unless_it_waits_for_a_response() {
+    let peer = start(hello(1, None)).await;
+    let silent = connect(&peer, &hello(2, None)).await.unwrap();
+    let waiting = connect(&peer, &hello(3, None)).await.unwrap();
+    let _ = waiting.call(NEVER, Vec::new(), Duration::from_millis(1)).await;
+    waiting.call(ECHO, Vec::new(), TIMEOUT).await.unwrap();
+
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(61)).await;
+    tokio::time::resume();
+
+    tokio::time::timeout(TIMEOUT, silent.ended()).await.unwrap();
+    waiting.call(ECHO, Vec::new(), TIMEOUT).await.unwrap();
+}
