@@ -1,5 +1,6 @@
 //! Decides whether an expired lease is part of a mass expiry, which triggers self-preservation. If many clients miss
 //! heartbeats within one renewal interval, the network is the likely cause, and their instances may still work.
+//! If they all run on one host while others keep renewing, that host is the likely cause, and they expire on time.
 //! `instance_counter.rs` decides which of them stay. This file reads no clock.
 
 use std::collections::BTreeSet;
@@ -81,6 +82,21 @@ impl OutageWindow {
     }
 }
 
+/// Whether the `silent` clients have all registered the same host, while a client on another host keeps renewing.
+fn is_loss_of_one_host<'l>(state: &State, silent: impl Iterator<Item = &'l LateLease>, late: &[LateLease]) -> bool {
+    let mut hosts = silent.flat_map(|lease| state.registered_hosts(lease.id));
+    let Some(lost_host) = hosts.next() else {
+        return false;
+    };
+    if hosts.any(|host| host != lost_host) {
+        return false;
+    }
+    let late = BTreeSet::from_iter(late.iter().map(|lease| lease.id));
+    let leases = state.leases().map(|(id, _)| id);
+    let mut renewing = leases.filter(|id| !late.contains(id) && state.suspicion(*id).is_none());
+    renewing.any(|id| state.registered_hosts(id).any(|host| host != lost_host))
+}
+
 impl MassExpiryDetector {
     pub(crate) fn new(config: MassExpiryConfig) -> MassExpiryDetector {
         MassExpiryDetector {
@@ -129,13 +145,14 @@ impl MassExpiryDetector {
     /// Whether enough clients with registrations stopped renewing during the window.
     fn is_outage(&self, state: &State, window: OutageWindow, late: &[LateLease]) -> bool {
         let during = window.start_ms..=window.start_ms + window.interval_ms;
+        let is_in_window = |lease: &&LateLease| during.contains(&lease.renewed_ms);
         let mut clients = BTreeSet::new();
-        for lease in late.iter().filter(|lease| during.contains(&lease.renewed_ms)) {
+        for lease in late.iter().filter(is_in_window) {
             if state.registered_services(lease.id).next().is_some() {
                 clients.insert(self.client(state, lease.id));
             }
             if clients.len() >= self.config.min_clients {
-                return true;
+                return !is_loss_of_one_host(state, late.iter().filter(is_in_window), late);
             }
         }
         false
@@ -166,7 +183,8 @@ impl MassExpiryDetector {
 mod tests {
     use orana_core::NamespaceId;
     use orana_state::{
-        ClientProtocol, Command, CommandAction, InstanceKind, Registration, RegistrationKey, RegistrationOwner,
+        ClientProtocol, Command, CommandAction, InstanceKind, InstanceRecord, Registration, RegistrationKey,
+        RegistrationOwner,
     };
 
     use super::*;
@@ -178,8 +196,14 @@ mod tests {
 
     /// Lets the silent instances expire in turn, and counts those of a mass expiry.
     fn count_together(instances: impl Iterator<Item = TestInstance>) -> usize {
+        count_on_hosts(instances, |process| process)
+    }
+
+    /// Like [`count_together`], with the host of each process.
+    fn count_on_hosts(instances: impl Iterator<Item = TestInstance>, host_of: fn(usize) -> usize) -> usize {
         let (mut state, mut silent) = (State::new(), Vec::new());
         for (service, process, renewed_ms) in instances {
+            let host = format!("10.0.0.{}", host_of(process));
             let action = CommandAction::Register(Registration {
                 key: RegistrationKey {
                     namespace: NamespaceId::public(),
@@ -189,7 +213,7 @@ mod tests {
                     client: None,
                 },
                 kind: InstanceKind::Plain,
-                record: Vec::new(),
+                record: InstanceRecord::new(&host, 8000 + process as u16, Default::default()).encode(),
                 owner: RegistrationOwner::OwnLease {
                     period_ms: PERIOD_MS,
                     secret: [0; 16],
@@ -244,5 +268,13 @@ mod tests {
             count_together((0..200).map(|service| (service, service % 5, Some(0)))),
             200
         );
+    }
+
+    #[test]
+    fn the_clients_of_one_host_expire_while_others_keep_renewing() {
+        assert_eq!(count_on_hosts(service(10, 8, 0), |process| process / 8), 0);
+        assert_eq!(count_on_hosts(service(10, 8, 0), |process| process / 4), 8, "two hosts");
+        assert_eq!(count_on_hosts(service(8, 8, 0), |_| 1), 8, "no client renews");
+        assert_eq!(count_on_hosts(service(10, 8, 0), |_| 1), 8, "the host is alive");
     }
 }

@@ -39,6 +39,15 @@ impl State {
             .collect()
     }
 
+    /// The hosts in the addresses that a lease has registered, as providers or as consumers.
+    pub fn registered_hosts(&self, lease: LeaseId) -> impl Iterator<Item = String> + '_ {
+        self.owned_slots(lease).filter_map(|slot| {
+            let directory = self.service_of(slot)?;
+            let entry = self.instance_ref(slot, self.namespace_of(slot).is_some());
+            Some(entry.address(&directory.path)?.host.into_owned())
+        })
+    }
+
     /// Whether [`State::listed_directories`] has any.
     pub fn has_listed_providers(&self, lease: LeaseId) -> bool {
         self.owned_slots(lease)
