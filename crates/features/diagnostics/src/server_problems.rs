@@ -123,6 +123,7 @@ impl Diagnostics {
         );
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
+        problems.extend(crate::webhooks::failing_webhooks(&self.kernel.records(caller)));
         if !caller.is_guest() && self.features.accounts.needs_setup() {
             problems.push(OpenProblem::new(
                 OpenProblemKind::NoAdministrator,

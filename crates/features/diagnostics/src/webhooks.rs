@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use http::Uri;
 use orana_access::{Caller, Role};
+use orana_api::overview::{OpenProblem, OpenProblemKind};
 use orana_api::webhooks::{
     AddWebhook, ListWebhooks, RemoveWebhook, TestWebhook, Webhook, WebhookDelivery, WebhookFormat, WebhookList,
 };
@@ -35,6 +36,8 @@ const MAX_NAME_BYTES: usize = 64;
 const MAX_URL_BYTES: usize = 2_048;
 const MAX_NAMESPACES: usize = 100;
 const MAX_DELIVERIES: usize = 20;
+/// So many failed attempts in a row are a problem.
+const FAILURES_OF_A_PROBLEM: usize = 3;
 
 /// Stored under the name of the target.
 #[derive(Clone, Serialize, Deserialize)]
@@ -73,8 +76,9 @@ impl Record for DeliveryHistory {
 }
 
 impl FeatureRecord for DeliveryHistory {
+    /// It has no URL, and the accounts that monitor the cluster must see a webhook fail.
     fn is_visible(_: &Records, caller: &Caller, _: &[&str], _: &[u8]) -> bool {
-        caller.role() == Some(Role::Admin)
+        caller.sees_everything()
     }
 }
 
@@ -90,6 +94,21 @@ impl DeliveryHistory {
         self.0.truncate(MAX_DELIVERIES);
         self
     }
+}
+
+/// One problem for each webhook whose latest attempts have all failed. A message that gets through ends it, also a test.
+pub(crate) fn failing_webhooks(records: &Records) -> Vec<OpenProblem> {
+    let problem_of = |name: &str| {
+        let DeliveryHistory(deliveries) = DeliveryHistory::read(records, name).ok()?.value;
+        let failed = Vec::from_iter(deliveries.iter().take_while(|delivery| delivery.error.is_some()));
+        (failed.len() >= FAILURES_OF_A_PROBLEM).then(|| OpenProblem {
+            at: failed.last().map(|first| first.at),
+            reason: failed[0].error.clone(),
+            ..OpenProblem::new(OpenProblemKind::WebhookFailing, name)
+        })
+    };
+    let names = records.entries::<DeliveryHistory>().map(|record| record.name);
+    names.filter_map(problem_of).collect()
 }
 
 impl WebhookTarget {
@@ -233,7 +252,7 @@ impl Diagnostics {
             id: format!("msg_test_{}", orana_member::wall_time()),
             notifications: Vec::new(),
         };
-        let delivery = sender::deliver(&target, &message).await;
+        let delivery = sender::deliver(&target, &message).await.delivery;
         let history = DeliveryHistory::read(&self.kernel.records(caller), &name)?;
         let write = history.value.with(delivery.clone()).put(&[&name]);
         // The result of the test counts even if the leader has just written the history.

@@ -123,6 +123,8 @@ pub enum OpenProblemKind {
     NoAdministrator,
     /// The latest scheduled backup of a member has failed for a `reason`.
     BackupFailed,
+    /// The latest attempts to notify a webhook have failed, for a `reason`.
+    WebhookFailing,
     /// `count` background tasks of a member failed in the last five minutes. `reason` lists their names.
     TaskFailed,
     /// The system clock of a member differs from the time of the cluster by `count` seconds.

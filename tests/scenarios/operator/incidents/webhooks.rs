@@ -45,14 +45,20 @@ fn header<'r>(request: &'r str, name: &str) -> Result<&'r str> {
 impl WebhookReceiver {
     /// Rejects the first `failures` requests with status 503.
     fn start(failures: usize) -> Result<WebhookReceiver> {
+        WebhookReceiver::start_with(move |number, _| if number < failures { 503 } else { 200 })
+    }
+
+    /// `status_of` gets the number of a request, and the request.
+    fn start_with(status_of: impl Fn(usize, &str) -> u16 + Send + 'static) -> Result<WebhookReceiver> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let port = listener.local_addr()?.port();
         let (sender, requests) = mpsc::channel();
         thread::spawn(move || -> Result<()> {
             for (number, stream) in listener.incoming().enumerate() {
                 let mut stream = stream?;
-                sender.send(read_request(&stream)?)?;
-                let status = if number < failures { 503 } else { 200 };
+                let request = read_request(&stream)?;
+                let status = status_of(number, &request);
+                sender.send(request)?;
                 write!(stream, "HTTP/1.1 {status} -\r\ncontent-length: 0\r\n\r\n")?;
             }
             Ok(())
@@ -176,5 +182,46 @@ fn the_next_leader_reports_the_recovery_and_repeats_nothing() {
         cluster.members.kill(&[leader])?;
         let _ship = eventually(TIMEOUT, || SpringProcess::start(survivor, "ship", "127.0.1.1"))?;
         receiver.expect(&["[resolved] public: ship"]).map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_rejected_text_holds_up_nothing_and_a_failing_webhook_is_a_problem() {
+    run_scenario("incident-webhook-rejections", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[("dev", "true")])?;
+        let ports = cluster.ports[0];
+        let (operator, api) = (ProtocolClients::new(ports)?, AdminClient::new(ports.http));
+        let filtering = WebhookReceiver::start_with(|_, request| if request.contains("casino") { 400 } else { 200 })?;
+        let broken = WebhookReceiver::start_with(|_, _| 403)?;
+        for (name, receiver) in [("filtering", &filtering), ("broken", &broken)] {
+            operator.operate(&AddWebhook {
+                changes: true,
+                ..target(name, receiver.port)
+            })?;
+        }
+        publish(&operator, "casino.yaml", "a: 1")?;
+        publish(&operator, "ship.yaml", "a: 1")?;
+
+        let next_accepted = || loop {
+            let request = filtering.expect(&[])?;
+            if !request.contains("casino") {
+                break anyhow::Ok(request);
+            }
+        };
+        eventually(3 * TIMEOUT, || {
+            ensure!(next_accepted()?.contains("rejected the text of this notification"));
+            Ok(())
+        })?;
+        ensure!(next_accepted()?.contains("write ship.yaml"));
+        eventually(TIMEOUT, || {
+            let overview = api.get("overview")?.to_string();
+            ensure!(
+                overview.contains("the webhook broken gets no notifications"),
+                "{overview}"
+            );
+            let metrics = api.get("prometheus/services")?.to_string();
+            ensure!(metrics.contains("webhook_failing"), "{metrics}");
+            Ok(())
+        })
     });
 }

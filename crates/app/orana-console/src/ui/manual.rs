@@ -60,6 +60,7 @@ fn page_of(kind: Kind) -> &'static str {
         Kind::SlowDisk => "operate/alerts.md",
         Kind::CertificateExpiry => "operate/tls.md",
         Kind::NoAdministrator => "operate/users.md",
+        Kind::WebhookFailing => "operate/webhooks.md",
         Kind::SiteLinkDown => "operate/sites.md",
         Kind::RemoteOnly => "operate/site-failover.md",
         Kind::Blocked | Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "guides/governance.md",

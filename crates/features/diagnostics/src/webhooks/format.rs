@@ -56,6 +56,7 @@ fn defuse(text: &str) -> String {
 /// The room that is left in a message. What does not fit waits for the next one.
 pub(super) struct MessageBudget {
     bytes: usize,
+    notifications: usize,
 }
 
 impl MessageBudget {
@@ -65,14 +66,26 @@ impl MessageBudget {
         } else {
             MAX_TEXT_BYTES
         };
-        MessageBudget { bytes }
+        MessageBudget {
+            bytes,
+            notifications: usize::MAX,
+        }
+    }
+
+    /// The same budget for at most so many notifications.
+    pub(super) fn limited_to(self, notifications: usize) -> MessageBudget {
+        MessageBudget { notifications, ..self }
     }
 
     /// Takes the room for a notification, if there is enough.
     pub(super) fn admits(&mut self, notification: &Notification) -> bool {
-        let left = self.bytes.checked_sub(chat_line(notification).len());
-        self.bytes = left.unwrap_or(self.bytes);
-        left.is_some()
+        let bytes = chat_line(notification).len();
+        let fits = self.notifications > 0 && bytes <= self.bytes;
+        if fits {
+            self.notifications -= 1;
+            self.bytes -= bytes;
+        }
+        fits
     }
 }
 

@@ -1,5 +1,8 @@
 //! The leader's loop that sends messages. Each target has at most one request in flight, so a dead receiver delays neither
 //! the other targets nor anything else.
+//!
+//! Receivers do not say reliably whether they reject a message for its text. So a rejected message is halved until one
+//! notification is left, and that one is sent again without its text. If the receiver accepts this, the text was the cause.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use orana_api::ProblemCode;
 use orana_api::client::{ConnectionMode, HttpClient, HttpSettings};
 use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
@@ -19,7 +21,7 @@ use orana_state::audit::AuditEntry;
 use orana_state::drain::WHOLE_SITE;
 use orana_state::{CommandAction, Record};
 use orana_tls::{TlsClient, TlsClientFiles};
-use orana_transport::{ApiError, ApiResult, shorten};
+use orana_transport::{ApiResult, shorten};
 use tokio::time::MissedTickBehavior;
 
 use super::format::{MessageBudget, OutgoingMessage, build_request, check_response};
@@ -36,6 +38,8 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_RESPONSE_BYTES: usize = 64 << 10;
 /// Of the audit log, for one target in one round.
 const MAX_SCANNED_ENTRIES: usize = 1_000;
+/// Replaces a text that the receiver does not accept.
+const WITHHELD_SUMMARY: &str = "the receiver rejected the text of this notification; see the console";
 
 /// What the leader keeps in memory about a target.
 #[derive(Clone, Copy, Default)]
@@ -44,6 +48,51 @@ struct Schedule {
     scanned: Revision,
     failures: u32,
     retry_at: Option<Instant>,
+    /// The most notifications in the next message; `None` unless a message was rejected recently.
+    max_notifications: Option<usize>,
+}
+
+/// One attempt to deliver a message.
+pub(super) struct Attempt {
+    pub(super) delivery: WebhookDelivery,
+    /// Whether the receiver has refused the message, as opposed to being unreachable or busy.
+    is_rejected: bool,
+}
+
+/// What a round has achieved for a target.
+#[derive(Clone, Copy, Debug)]
+enum RoundOutcome {
+    /// The target needs nothing more from the audit log up to this revision.
+    Delivered(Revision),
+    /// The receiver has refused a message with so many notifications.
+    Rejected(usize),
+    Failed,
+}
+
+impl Schedule {
+    fn after(self, outcome: RoundOutcome, now: Instant) -> Schedule {
+        let backed_off = Schedule {
+            failures: self.failures + 1,
+            retry_at: Some(now + retry_delay(self.failures + 1)),
+            ..self
+        };
+        match outcome {
+            RoundOutcome::Delivered(scanned) => Schedule {
+                scanned,
+                max_notifications: self.max_notifications.and_then(|count| count.checked_mul(2)),
+                ..Schedule::default()
+            },
+            RoundOutcome::Rejected(count) if count > 1 => Schedule {
+                max_notifications: Some(count / 2),
+                ..self
+            },
+            RoundOutcome::Rejected(_) => Schedule {
+                max_notifications: Some(1),
+                ..backed_off
+            },
+            RoundOutcome::Failed => backed_off,
+        }
+    }
 }
 
 /// A message, with the progress to store once the receiver has accepted it.
@@ -119,7 +168,7 @@ fn plan_message(
     system: &SystemCaller,
     name: &str,
     history: &ProblemHistory,
-    scanned: Revision,
+    schedule: Schedule,
 ) -> ApiResult<PlannedMessage> {
     let records = system.records();
     let target = WebhookTarget::read(&records, name)?;
@@ -127,11 +176,12 @@ fn plan_message(
         .get::<WebhookProgress>(&[name])?
         .ok_or_else(|| unknown_webhook(name))?;
     let mut progress = stored.value.clone();
-    progress.revision = progress.revision.max(scanned);
-    let mut budget = MessageBudget::new(target.format);
+    progress.revision = progress.revision.max(schedule.scanned);
+    let mut budget = MessageBudget::new(target.format).limited_to(schedule.max_notifications.unwrap_or(usize::MAX));
     let mut notifications = progress.advance(history, &target.namespaces, &mut budget);
-    if target.changes {
-        notifications.extend(take_changes(system, &mut progress, &target.namespaces, &mut budget));
+    // Any account chooses the names in its changes, so these must never hold up a problem.
+    if target.changes && notifications.is_empty() {
+        notifications = take_changes(system, &mut progress, &target.namespaces, &mut budget);
     }
     // A retry keeps its ID, even on a new leader, unless it has more to report.
     let mut identity = vec![
@@ -153,8 +203,9 @@ fn plan_message(
 }
 
 /// Sends one request. Redirects are not followed, and no error contains the URL.
-pub(super) async fn deliver(target: &WebhookTarget, message: &OutgoingMessage) -> WebhookDelivery {
+pub(super) async fn deliver(target: &WebhookTarget, message: &OutgoingMessage) -> Attempt {
     let at = wall_time();
+    let mut is_rejected = false;
     let attempt = async {
         let needs_tls = std::iter::once(&target.url)
             .chain(&target.proxy)
@@ -169,13 +220,29 @@ pub(super) async fn deliver(target: &WebhookTarget, message: &OutgoingMessage) -
         let request = build_request(target, message, at).map_err(|error| error.to_string())?;
         let response = client.send(request.map(Into::into)).await;
         let response = response.map_err(|error| format!("cannot reach the receiver: {error}"))?;
-        check_response(target.format, target.url.expose(), response.status(), response.body())
+        let checked = check_response(target.format, target.url.expose(), response.status(), response.body());
+        is_rejected = checked.is_err() && !matches!(response.status().as_u16(), 408 | 429 | 502..=504);
+        checked
     };
-    WebhookDelivery {
+    let delivery = WebhookDelivery {
         id: message.id.clone(),
         at,
         notifications: message.notifications.len(),
         error: attempt.await.err(),
+    };
+    Attempt { delivery, is_rejected }
+}
+
+/// The message without what clients have chosen.
+fn without_texts(message: &OutgoingMessage) -> OutgoingMessage {
+    let withhold = |notification: &Notification| Notification {
+        namespaces: Vec::new(),
+        summary: WITHHELD_SUMMARY.to_owned(),
+        ..notification.clone()
+    };
+    OutgoingMessage {
+        id: format!("{}_withheld", message.id),
+        notifications: message.notifications.iter().map(withhold).collect(),
     }
 }
 
@@ -234,61 +301,55 @@ impl Diagnostics {
         history: Arc<ProblemHistory>,
         schedule: Schedule,
     ) -> (String, Schedule) {
-        let schedule = match self.notify_target(system, &name, history, schedule.scanned).await {
-            Ok(scanned) => Schedule {
-                scanned,
-                ..Schedule::default()
-            },
-            Err(error) => {
-                let failures = schedule.failures + 1;
-                if failures == 1 {
-                    tracing::warn!(webhook = name, %error, "cannot notify a webhook; retrying");
-                }
-                Schedule {
-                    failures,
-                    retry_at: Some(Instant::now() + retry_delay(failures)),
-                    ..schedule
-                }
-            }
-        };
-        (name, schedule)
+        let outcome = self.notify_target(system, &name, history, schedule).await;
+        let outcome = outcome.unwrap_or_else(|error| {
+            tracing::debug!(webhook = name, %error, "cannot plan or record a webhook message; retrying");
+            RoundOutcome::Failed
+        });
+        (name, schedule.after(outcome, Instant::now()))
     }
 
-    /// Sends what is new for a target. Returns the revision up to which it needs nothing more from the audit log.
+    /// Sends what is new for a target.
     async fn notify_target(
         self: &Arc<Self>,
         system: &SystemCaller,
         name: &str,
         history: Arc<ProblemHistory>,
-        scanned: Revision,
-    ) -> ApiResult<Revision> {
+        schedule: Schedule,
+    ) -> ApiResult<RoundOutcome> {
         let (planner, owned_name) = (system.clone(), name.to_owned());
-        let plan = move |_: &Diagnostics| plan_message(&planner, &owned_name, &history, scanned);
+        let plan = move |_: &Diagnostics| plan_message(&planner, &owned_name, &history, schedule);
         let planned = self.blocking(plan).await?;
-        if planned.message.notifications.is_empty() {
-            return Ok(planned.progress.revision);
+        let count = planned.message.notifications.len();
+        if count == 0 {
+            return Ok(RoundOutcome::Delivered(planned.progress.revision));
         }
-        let delivery = deliver(&planned.target, &planned.message).await;
+        let mut attempt = deliver(&planned.target, &planned.message).await;
+        let mut deliveries = DeliveryHistory::read(&system.records(), name)?.value;
+        // A single rejection may have had another cause, which has passed.
+        if attempt.is_rejected && schedule.max_notifications == Some(1) {
+            deliveries = deliveries.with(attempt.delivery);
+            attempt = deliver(&planned.target, &without_texts(&planned.message)).await;
+        }
+        if let Some(error) = attempt.delivery.error.as_ref().filter(|_| schedule.failures == 0) {
+            tracing::warn!(webhook = name, %error, "cannot notify a webhook; retrying");
+        }
         let (previous, changed) = planned.previous;
-        let progress = if delivery.error.is_none() {
-            planned.progress
-        } else {
-            previous
+        let (outcome, progress) = match attempt.delivery.error {
+            None => (RoundOutcome::Delivered(planned.progress.revision), planned.progress),
+            Some(_) if attempt.is_rejected => (RoundOutcome::Rejected(count), previous),
+            Some(_) => (RoundOutcome::Failed, previous),
         };
-        let deliveries = DeliveryHistory::read(&system.records(), name)?.value;
         // The condition keeps both records from coming back after the target was deleted.
         let writes = vec![
             progress.put(&[name]).expecting(changed),
-            deliveries.with(delivery.clone()).put(&[name]),
+            deliveries.with(attempt.delivery).put(&[name]),
         ];
         system
             .propose(CommandAction::Audited(record_change(writes).into()))
             .await?
             .result?;
-        match delivery.error {
-            None => Ok(progress.revision),
-            Some(error) => Err(ApiError::new(ProblemCode::BadGateway, error)),
-        }
+        Ok(outcome)
     }
 }
 

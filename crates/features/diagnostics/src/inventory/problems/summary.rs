@@ -27,6 +27,7 @@ fn statement(problem: &OpenProblem) -> String {
         Kind::CertificateExpiry => format!("the certificate of member {subject} expires within 30 days"),
         Kind::NoAdministrator => "no administrator has been created".to_owned(),
         Kind::BackupFailed => format!("the scheduled backup of member {subject} has failed: {reason}"),
+        Kind::WebhookFailing => format!("the webhook {subject} gets no notifications: {reason}"),
         Kind::TaskFailed => format!("background tasks have failed on member {subject}: {reason}"),
         Kind::ClockSkew => format!("the clock of member {subject} is off by {count} s"),
         Kind::StateOutvoted => format!("the state of member {subject} differs from that of a quorum"),

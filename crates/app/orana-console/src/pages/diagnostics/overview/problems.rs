@@ -206,6 +206,7 @@ fn has_headline(kind: Kind) -> bool {
         | Kind::CertificateExpiry
         | Kind::NoAdministrator
         | Kind::BackupFailed
+        | Kind::WebhookFailing
         | Kind::TaskFailed
         | Kind::ClockSkew
         | Kind::StateOutvoted
@@ -336,6 +337,7 @@ fn page_of(request: &PageRequest, problem: &OpenProblem) -> Link {
         (_, Some(config)) => Link::config(config),
         (Kind::ErrorJump, _) => request.link("/monitor").with("service", subject).with("by", "method"),
         (Kind::Expired | Kind::SelfPreservation | Kind::Drained, _) => request.link("/addresses").segment(subject),
+        (Kind::WebhookFailing, _) => request.link("/webhooks"),
         (Kind::NoAdministrator, _) => Link::new("/setup").with("next", request.here()),
         (kind, _) if concerns_service(kind) => Link::service(subject),
         _ => request.link("/cluster"),
