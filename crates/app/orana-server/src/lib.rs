@@ -14,6 +14,6 @@ pub use orana_state::is_registration_node;
 pub use orana_backups::parse_recipient;
 pub use orana_configs::{read_config_directory, read_flat_directory, read_import_file};
 pub use orana_member::{
-    BackupChecker, BackupError, BackupHeader, CommandPosition, RecoveryError, SkipError, StoppedMember,
-    SurvivingMember, SurvivorReport, restore_backup,
+    BackupChecker, BackupError, BackupHeader, CommandPosition, RecoveryError, RestorePurpose, RestoredBackup,
+    SkipError, StoppedMember, SurvivingMember, SurvivorReport, restore_backup,
 };

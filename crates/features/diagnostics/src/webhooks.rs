@@ -252,7 +252,7 @@ impl Diagnostics {
             id: format!("msg_test_{}", orana_member::wall_time()),
             notifications: Vec::new(),
         };
-        let delivery = sender::deliver(&target, &message).await.delivery;
+        let delivery = sender::deliver(&self.kernel, &target, &message).await.delivery;
         let history = DeliveryHistory::read(&self.kernel.records(caller), &name)?;
         let write = history.value.with(delivery.clone()).put(&[&name]);
         // The result of the test counts even if the leader has just written the history.

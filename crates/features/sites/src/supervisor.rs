@@ -149,6 +149,7 @@ impl Sites {
         let link = system.member().read(|state| LinkRecord::read(state, name));
         let link = link.map_err(|error| format!("{error}; add the site again"))?;
         let link = link.ok_or("the link was removed")?;
+        self.kernel.check_outbound()?;
         let connection = SiteConnection::new(own_site, &link)?;
         Ok((link, connection))
     }

@@ -129,7 +129,7 @@ impl Catalog {
         loop {
             tokio::select! {
                 now = tick.tick() => {
-                    if !self.member.has_quorum() {
+                    if !self.member.has_quorum() || self.check_outbound().is_err() {
                         instances.clear();
                     } else if now >= next_search {
                         next_search = now + SEARCH_INTERVAL;

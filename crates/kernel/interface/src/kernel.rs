@@ -229,6 +229,14 @@ impl Kernel {
         Ok(self.catalog.test_call_target(caller, provider).await?)
     }
 
+    /// Must precede each connection to a webhook or another site.
+    ///
+    /// # Errors
+    /// The reason why this cluster contacts nothing.
+    pub fn check_outbound(&self) -> Result<(), &'static str> {
+        self.catalog.check_outbound()
+    }
+
     /// Whether the server is stopping.
     pub fn is_stopping(&self) -> bool {
         *self.stopping.borrow()

@@ -49,7 +49,8 @@ pub use member_handle::MemberHandle;
 pub use pacing::{PushCost, PushPacer, TopicPace};
 pub use provisional::ProvisionalStatus;
 pub use recovery::backup::{
-    Backup, BackupChecker, BackupError, BackupHeader, create_data_directory, read_backup, restore_backup,
+    Backup, BackupChecker, BackupError, BackupHeader, RestorePurpose, RestoredBackup, create_data_directory,
+    read_backup, restore_backup,
 };
 pub use recovery::command_position::{CommandPosition, SkipError};
 pub use recovery::skipped_commands::{FailingCommand, LogExamination, StoppedMember};

@@ -41,7 +41,12 @@ pub(super) async fn restore(site: &Site) {
     };
     wait(millis(100..10_000)).await;
     let directories: Vec<_> = site.members.iter().map(|member| member.replace_disk()).collect();
-    orana_server::restore_backup(&mut Cursor::new(backup), &directories[0]).expect("a backup can be restored");
+    orana_server::restore_backup(
+        &mut Cursor::new(backup),
+        &directories[0],
+        orana_server::RestorePurpose::Recovery,
+    )
+    .expect("a backup can be restored");
     wait(millis(100..5_000)).await;
     site.members.iter().for_each(|member| member.start());
 }

@@ -141,3 +141,41 @@ fn a_failed_backup_leaves_the_earlier_one() {
     assert_eq!(code, 1);
     assert!(error.contains("is not a data directory of a member"), "{error}");
 }
+
+#[test]
+fn a_restore_names_its_webhooks_and_a_drill_contacts_none() {
+    let directory = directory("backup-drill");
+    let file = directory.join("backup");
+    let receiver = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    receiver.set_nonblocking(true).expect("a socket");
+    let url = format!("http://{}/hook", receiver.local_addr().expect("an address"));
+    let settings = ["--dev", "--http", "127.0.0.1:0"];
+    let succeed = |arguments: &[&str]| {
+        let (code, out, error) = orana(arguments);
+        assert_eq!(code, 0, "{error}");
+        out
+    };
+    let original = Server::start("backup-drill-source", &settings);
+    let address = original.address("http");
+    succeed(&[
+        "webhook", "create", "ops", "--format", "slack", "--url", &url, "--server", address,
+    ]);
+    succeed(&["backup", "create", text(&file), "--server", address]);
+    drop(original);
+
+    let out = succeed(&[
+        "backup",
+        "restore",
+        text(&file),
+        "--data",
+        text(&directory.join("recovery")),
+    ]);
+    assert!(out.contains("contacts the webhooks ops;"), "{out}");
+
+    let data = directory.join("drill");
+    succeed(&["backup", "restore", text(&file), "--data", text(&data), "--drill"]);
+    let copy = Server::start_with_data(&data, &settings);
+    let (code, _, error) = orana(&["webhook", "test", "ops", "--server", copy.address("http")]);
+    assert!(code != 0 && error.contains("--drill"), "{error}");
+    assert!(receiver.accept().is_err(), "the copy has connected");
+}

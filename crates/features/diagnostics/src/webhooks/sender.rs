@@ -15,7 +15,7 @@ use orana_api::problems::ProblemSeverity;
 use orana_api::webhooks::WebhookDelivery;
 use orana_core::{NamespaceId, Revision};
 use orana_kernel::audit::{is_routine, namespaces_of};
-use orana_kernel::{Blocking, SystemCaller, record_change};
+use orana_kernel::{Blocking, Kernel, SystemCaller, record_change};
 use orana_member::wall_time;
 use orana_state::audit::AuditEntry;
 use orana_state::drain::WHOLE_SITE;
@@ -203,10 +203,11 @@ fn plan_message(
 }
 
 /// Sends one request. Redirects are not followed, and no error contains the URL.
-pub(super) async fn deliver(target: &WebhookTarget, message: &OutgoingMessage) -> Attempt {
+pub(super) async fn deliver(kernel: &Kernel, target: &WebhookTarget, message: &OutgoingMessage) -> Attempt {
     let at = wall_time();
     let mut is_rejected = false;
     let attempt = async {
+        kernel.check_outbound()?;
         let needs_tls = std::iter::once(&target.url)
             .chain(&target.proxy)
             .any(|url| url.expose().starts_with("https:"));
@@ -324,12 +325,12 @@ impl Diagnostics {
         if count == 0 {
             return Ok(RoundOutcome::Delivered(planned.progress.revision));
         }
-        let mut attempt = deliver(&planned.target, &planned.message).await;
+        let mut attempt = deliver(&self.kernel, &planned.target, &planned.message).await;
         let mut deliveries = DeliveryHistory::read(&system.records(), name)?.value;
         // A single rejection may have had another cause, which has passed.
         if attempt.is_rejected && schedule.max_notifications == Some(1) {
             deliveries = deliveries.with(attempt.delivery);
-            attempt = deliver(&planned.target, &without_texts(&planned.message)).await;
+            attempt = deliver(&self.kernel, &planned.target, &without_texts(&planned.message)).await;
         }
         if let Some(error) = attempt.delivery.error.as_ref().filter(|_| schedule.failures == 0) {
             tracing::warn!(webhook = name, %error, "cannot notify a webhook; retrying");

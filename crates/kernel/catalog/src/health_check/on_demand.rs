@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_access::{AccessDenied, Caller, FairQueue};
-use orana_state::{AccountId, Address};
+use orana_state::{AccountId, Address, State};
 use tokio::time::timeout;
 
 use super::probe::{self, CHECK_TIMEOUT, CheckResult};
@@ -41,7 +41,7 @@ pub enum ProbeOutcome {
     Refused,
     /// There was no connection within a second.
     Unreachable,
-    /// The address is outside `health-check-networks`.
+    /// The address is outside `health-check-networks`, or the cluster was restored for a drill.
     NotAllowed,
 }
 
@@ -88,6 +88,17 @@ fn belongs_to_others(everything: &View, caller: &Caller, provider: &Instance, ad
 }
 
 impl Catalog {
+    /// Whether this cluster may open connections to the addresses in its state at all.
+    ///
+    /// # Errors
+    /// The reason why it may not.
+    pub fn check_outbound(&self) -> Result<(), &'static str> {
+        if self.member.read(State::is_drill) {
+            return Err("this cluster was restored with `--drill`");
+        }
+        Ok(())
+    }
+
     /// The address to which the server may send a caller's test call for a provider. Connect to exactly this address,
     /// because another lookup could have another result.
     ///
@@ -103,6 +114,7 @@ impl Catalog {
             let denial = AccessDenied::Forbidden(format!("the server does not call `{target}`, because {reason}"));
             CatalogError::from(caller.reject("call", &target.to_string(), denial))
         };
+        self.check_outbound().map_err(refuse)?;
         // Like the loopback port itself, development mode trusts its callers.
         let reach = if caller.is_local() || caller.is_in_development_mode() {
             AllowedTargets::Everywhere
@@ -140,6 +152,9 @@ impl Catalog {
     /// Runs one probe, which takes at most four seconds once `owner` has a free slot. The caller bounds the number
     /// of probes that wait.
     pub async fn probe(&self, owner: ProbeOwner, target: &HttpProbe) -> ProbeOutcome {
+        if self.check_outbound().is_err() {
+            return ProbeOutcome::NotAllowed;
+        }
         // Waiting never fails.
         let _slot = self.probe_slots.0.acquire(owner.clone()).await;
         let reach = AllowedTargets::Networks(self.config.health_check_networks.clone());

@@ -26,7 +26,7 @@ use orana_state::{State, Zxid};
 use xxhash_rust::xxh3::Xxh3;
 
 pub use checker::BackupChecker;
-pub use restoration::{create_data_directory, read_backup, restore_backup};
+pub use restoration::{RestorePurpose, RestoredBackup, create_data_directory, read_backup, restore_backup};
 
 use crate::obsolete_format::EXPORT_AND_IMPORT;
 use crate::peer::ClusterId;
@@ -232,7 +232,7 @@ mod tests {
         let directory = parent.path().join("data");
         let mut older = io::Cursor::new("Orana backup\nformat = 1\n\nblocks in another layout");
 
-        let error = restore_backup(&mut older, &directory).expect_err("an older format");
+        let error = restore_backup(&mut older, &directory, RestorePurpose::Recovery).expect_err("an older format");
 
         assert!(matches!(error, BackupError::TooOld { found: 1 }), "{error}");
         assert!(error.to_string().ends_with(EXPORT_AND_IMPORT), "{error}");

@@ -10,6 +10,10 @@ use orana_core::Timestamp;
 use crate::id::Zxid;
 use crate::leases::members::Members;
 use crate::state::State;
+use crate::{Area, Command, CommandAction, RecordWrite};
+
+/// The key in [`Area::Backups`] of the record that marks a drill.
+const DRILL: [&str; 1] = ["drill"];
 
 /// New clusters start at a zxid that grows with the time. No cluster makes so many changes per millisecond,
 /// so all earlier clusters are below, even those that were restored from the same backup.
@@ -23,6 +27,20 @@ const MIN_TIME: Timestamp = Timestamp::from_millis(1_577_836_800_000);
 const MIN_DISTANCE: i64 = 1 << 40;
 
 impl State {
+    /// Whether this is a copy that was restored for a drill. It must not contact the webhooks, sites and instances that it
+    /// knows, because they belong to the original.
+    pub fn is_drill(&self) -> bool {
+        self.record(Area::Backups, &DRILL).is_some()
+    }
+
+    /// Sets [`State::is_drill`], before a new cluster starts from this state.
+    pub fn set_drill(&mut self, is_drill: bool) {
+        if is_drill != self.is_drill() {
+            let write = RecordWrite::new(Area::Backups, &DRILL, is_drill.then(Vec::new));
+            self.apply_command(&Command::of_server(CommandAction::WriteRecord(write)), &mut Vec::new());
+        }
+    }
+
     /// Raises all zxids, and forgets the members. Leases stay for one period, so that no list becomes empty, but they are
     /// [orphaned](crate::Lease::is_orphaned). `random` separates the session IDs of two restores with a wrong clock.
     pub fn prepare_for_new_cluster(&mut self, now: Timestamp, random: u8) {

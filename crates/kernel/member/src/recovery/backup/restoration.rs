@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use orana_state::State;
+use orana_state::{Area, State};
 
 use super::{BackupChecker, BackupError, BackupHeader, random_id};
 use crate::peer::ClusterId;
@@ -16,7 +16,29 @@ const BUFFER_BYTES: usize = 256 << 10;
 /// Every new ext4 file system contains this directory.
 const LOST_FILES: &str = "lost+found";
 
-/// Creates the data directory of a new cluster with one member, and returns the id of the cluster.
+/// Why a backup is restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestorePurpose {
+    /// The new cluster replaces the original.
+    Recovery,
+    /// The new cluster runs beside the original, and contacts nothing that the backup names.
+    Drill,
+}
+
+/// The result of [`restore_backup`].
+#[derive(Debug)]
+pub struct RestoredBackup {
+    /// What the backup says about itself.
+    pub header: BackupHeader,
+    /// The ID of the new cluster.
+    pub cluster: ClusterId,
+    /// The names of its webhooks.
+    pub webhooks: Vec<String>,
+    /// The names of the sites that it follows.
+    pub site_links: Vec<String>,
+}
+
+/// Creates the data directory of a new cluster with one member.
 /// `directory` must be empty or missing. A corrupted backup changes nothing on the disk.
 ///
 /// Leases get their full period when the member starts, so that running applications stay listed until they have
@@ -27,11 +49,19 @@ const LOST_FILES: &str = "lost+found";
 pub fn restore_backup(
     backup: &mut (impl Read + Seek),
     directory: &Path,
-) -> Result<(BackupHeader, ClusterId), BackupError> {
+    purpose: RestorePurpose,
+) -> Result<RestoredBackup, BackupError> {
     expect_empty(directory)?;
     let (header, mut state) = read_backup(backup)?;
+    state.set_drill(purpose == RestorePurpose::Drill);
     state.prepare_for_new_cluster(wall_time(), random_id()? as u8);
-    Ok((header, create_data_directory(directory, state)?))
+    let names = |area| state.record_names(area, &[]).map(str::to_owned).collect();
+    Ok(RestoredBackup {
+        header,
+        webhooks: names(Area::Webhooks),
+        site_links: names(Area::SiteLinks),
+        cluster: create_data_directory(directory, state)?,
+    })
 }
 
 fn expect_empty(directory: &Path) -> Result<(), BackupError> {
@@ -157,12 +187,17 @@ mod tests {
         let bytes = super::super::tests::backup();
         let parent = tempfile::tempdir().expect("a directory");
         let directory = parent.path().join("data");
-        let corrupt = restore_backup(&mut file(&bytes[..bytes.len() - 1]), &directory);
+        let corrupt = restore_backup(
+            &mut file(&bytes[..bytes.len() - 1]),
+            &directory,
+            RestorePurpose::Recovery,
+        );
         assert!(matches!(corrupt, Err(BackupError::Corrupt(_))));
         assert!(!directory.exists());
 
         fs::create_dir_all(directory.join(LOST_FILES)).expect("a directory");
-        let (header, cluster) = restore_backup(&mut file(&bytes), &directory).expect("restored");
+        let RestoredBackup { header, cluster, .. } =
+            restore_backup(&mut file(&bytes), &directory, RestorePurpose::Recovery).expect("restored");
         assert!(header.cluster.is_some_and(|earlier| earlier != cluster));
         let (store, _) = MemberStore::open(&directory, StoreOptions::default()).expect("a data directory");
         let identity = store.member().expect("a record").expect("an identity");
@@ -170,7 +205,7 @@ mod tests {
         // The log continues after the entries in the backup.
         assert_eq!(store.indexes(), 9..9);
         drop(store);
-        let again = restore_backup(&mut file(&bytes), &directory);
+        let again = restore_backup(&mut file(&bytes), &directory, RestorePurpose::Recovery);
         assert!(matches!(again, Err(BackupError::NotEmpty(_))));
     }
 
