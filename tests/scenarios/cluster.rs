@@ -6,6 +6,7 @@ mod backup;
 mod chaos;
 mod clients;
 mod drills;
+mod isolated_member;
 mod load_balancer;
 mod locks;
 mod manual;
