@@ -496,7 +496,7 @@ pub const KEYS: &[SettingKey] = &[
     },
     SettingKey {
         name: "health-check-networks",
-        doc: "Networks that the health checks of remote clients may reach; if empty, all but loopback and link-local",
+        doc: "Networks that the probes and test calls of remote clients may reach; if empty, all but loopback and link-local",
         field: SettingField::Networks(|c| &mut c.health_check_networks),
     },
     SettingKey {
