@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub use read::parse;
 pub use scalar::YamlScalar;
 
-/// Maximum size of a text.
+/// Maximum size of a text, and of its scalars including those that aliases repeat.
 pub const MAX_BYTES: usize = 1 << 20;
 /// Maximum depth of nested lists and mappings.
 pub const MAX_DEPTH: usize = 32;

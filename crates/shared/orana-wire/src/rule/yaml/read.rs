@@ -42,6 +42,7 @@ struct OpenCollection {
     at: TextPosition,
     anchor: usize,
     nodes_before: usize,
+    bytes_before: usize,
     what: PartialCollection,
 }
 
@@ -58,7 +59,7 @@ enum PartialCollection {
 /// The node of an anchor.
 enum AnchorTarget {
     Unfinished,
-    Node { node: YamlNode, nodes: usize },
+    Node { node: YamlNode, nodes: usize, bytes: usize },
 }
 
 #[derive(Default)]
@@ -68,6 +69,8 @@ struct YamlTreeBuilder {
     root: Option<YamlNode>,
     anchors: HashMap<usize, AnchorTarget>,
     nodes: usize,
+    /// The size of all scalars, including those that aliases repeat.
+    bytes: usize,
     /// Number of nodes that were copied for anchors.
     anchored_nodes: usize,
     aliases: usize,
@@ -101,12 +104,13 @@ impl YamlTreeBuilder {
             Event::DocumentStart(_) => Ok(()),
             Event::Scalar(text, style, anchor, tag) => {
                 self.count_nodes(at, 1)?;
+                self.bytes += text.len();
                 let scalar = scalar(&text, style, tag.as_deref()).map_err(|reason| error(at, reason))?;
                 let node = YamlNode {
                     at,
                     value: YamlValue::Scalar(scalar),
                 };
-                self.store_anchor(anchor, &node, 1)?;
+                self.store_anchor(anchor, &node, 1, text.len())?;
                 self.attach(node)
             }
             Event::SequenceStart(anchor, tag) => {
@@ -145,6 +149,7 @@ impl YamlTreeBuilder {
             at,
             anchor,
             nodes_before: self.nodes - 1,
+            bytes_before: self.bytes,
             what,
         });
         Ok(())
@@ -161,7 +166,8 @@ impl YamlTreeBuilder {
                 PartialCollection::Mapping { entries, .. } => YamlValue::Mapping(entries),
             },
         };
-        self.store_anchor(open.anchor, &node, self.nodes - open.nodes_before)?;
+        let (nodes, bytes) = (self.nodes - open.nodes_before, self.bytes - open.bytes_before);
+        self.store_anchor(open.anchor, &node, nodes, bytes)?;
         self.attach(node)
     }
 
@@ -171,8 +177,8 @@ impl YamlTreeBuilder {
         if self.aliases > MAX_ALIASES {
             return Err(error(at, format!("too many aliases, the limit is {MAX_ALIASES}")));
         }
-        let (node, nodes) = match self.anchors.get(&anchor) {
-            Some(AnchorTarget::Node { node, nodes }) => (node, *nodes),
+        let (node, nodes, bytes) = match self.anchors.get(&anchor) {
+            Some(AnchorTarget::Node { node, nodes, bytes }) => (node, *nodes, *bytes),
             Some(AnchorTarget::Unfinished) => {
                 return Err(error(at, "the alias refers to a node that contains it".into()));
             }
@@ -182,19 +188,24 @@ impl YamlTreeBuilder {
         if self.nodes + nodes > MAX_NODES {
             return Err(too_many(at));
         }
+        if self.bytes + bytes > MAX_BYTES {
+            let reason = format!("the aliases repeat too much text, the limit is {MAX_BYTES} bytes");
+            return Err(error(at, reason));
+        }
         let node = node.clone();
+        self.bytes += bytes;
         self.nodes += nodes;
         self.attach(node)
     }
 
-    fn store_anchor(&mut self, anchor: usize, node: &YamlNode, nodes: usize) -> Result<(), YamlError> {
+    fn store_anchor(&mut self, anchor: usize, node: &YamlNode, nodes: usize, bytes: usize) -> Result<(), YamlError> {
         if anchor > 0 {
             self.anchored_nodes += nodes;
             if self.anchored_nodes > MAX_NODES {
                 return Err(too_many(node.at));
             }
             let node = node.clone();
-            self.anchors.insert(anchor, AnchorTarget::Node { node, nodes });
+            self.anchors.insert(anchor, AnchorTarget::Node { node, nodes, bytes });
         }
         Ok(())
     }

@@ -133,6 +133,16 @@ fn an_alias_to_a_large_list_is_rejected_by_the_number_of_values() {
 }
 
 #[test]
+fn aliases_to_a_long_scalar_are_rejected_by_their_size() {
+    let text = "x".repeat(MAX_BYTES / 5);
+    let error = rejected(&format!("a: &a {text}\nb: &b [*a, *a]\nc: *b\n"));
+    assert_eq!(
+        error.to_string(),
+        format!("line 3, column 4: the aliases repeat too much text, the limit is {MAX_BYTES} bytes")
+    );
+}
+
+#[test]
 fn copies_for_nested_anchors_are_limited() {
     let deep = format!(
         "{}{}{}",
