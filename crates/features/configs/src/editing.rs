@@ -229,8 +229,12 @@ impl Configs {
         let config = view.config(&id)?;
         let mut change = PlannedChange::new(AuditEvent::ConfigsDeleted(vec![id.to_name()]), Vec::new());
         add_deletion(&mut change, &config)?;
-        if let Some(known) = &request.if_match {
-            Precondition::Matches(known).check(&PlannedWrite::new(&config, None), caller)?;
+        if let Some(known) = request.if_match {
+            let write = PlannedWrite::new(&config, None);
+            self.run_job(caller, move |_, caller| {
+                Precondition::Matches(&known).check(&write, caller)
+            })
+            .await?;
         }
         let options = ChangeOptions::new(request.dry_run, request.revert_after, request.reason);
         self.publish(view, caller, change, &options).await

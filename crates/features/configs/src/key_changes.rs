@@ -7,7 +7,7 @@ use orana_api::{Message, message};
 use orana_transport::shorten;
 use saphyr_parser::{Event, Parser};
 
-use crate::syntax::MAX_CHECKED_BYTES;
+use crate::syntax::max_checked_bytes;
 
 /// Of each kind.
 const MAX_WARNINGS: usize = 10;
@@ -204,7 +204,7 @@ fn flatten_properties(text: &str) -> Option<Keys> {
 
 /// `None` if the syntax has no keys, or the content is invalid or too large.
 fn flatten(syntax: &str, text: &str) -> Option<Keys> {
-    let text = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.len() <= MAX_CHECKED_BYTES)?;
+    let text = Some(text.trim_start_matches('\u{feff}')).filter(|text| text.len() <= max_checked_bytes(syntax))?;
     let tree = match syntax {
         _ if text.is_empty() => return Some(Keys::new()),
         "yaml" => return flatten_yaml(text),

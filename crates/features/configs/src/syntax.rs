@@ -8,8 +8,13 @@ use std::collections::HashSet;
 use orana_api::ContentError;
 use saphyr_parser::{Event, Parser, ScalarStyle, Tag};
 
-/// The parsers of YAML, XML and TOML would hold up a request for too long with a larger text.
-pub(crate) const MAX_CHECKED_BYTES: usize = 1 << 20;
+/// The size in bytes up to which a text with this syntax is parsed. The TOML parser needs up to 500 bytes for each one.
+pub(crate) fn max_checked_bytes(syntax: &str) -> usize {
+    if syntax == "toml" { 128 << 10 } else { 1 << 20 }
+}
+
+/// Each open list or mapping costs the parser memory. SnakeYAML's default limit is 50.
+const MAX_YAML_DEPTH: usize = 1_000;
 
 /// The `!!` tags that SnakeYAML's safe constructor knows.
 const YAML_TAGS: [&str; 13] = [
@@ -165,6 +170,12 @@ pub(crate) fn check_yaml(text: &str) -> Result<(), ContentError> {
         if matches!(event, Event::SequenceEnd | Event::MappingEnd) {
             open.pop();
             continue;
+        }
+        if open.len() > MAX_YAML_DEPTH {
+            return Err(error(
+                &span.start,
+                "lists and mappings are nested too deeply".to_owned(),
+            ));
         }
         if has_unknown_yaml_tag(&event) {
             return Err(error(

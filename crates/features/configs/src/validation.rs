@@ -105,7 +105,7 @@ pub(crate) fn check(key: &str, format: &str, text: &str) -> ApiResult<Vec<Messag
         ("migration", _) => warnings(rule::parse_migration_rule(key, text), |_| Vec::new()),
         (_, "json") => Ok(warn("JSON", syntax::check_json(text))),
         (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
-        (_, "yaml" | "xml" | "toml") if text.len() > syntax::MAX_CHECKED_BYTES => Ok(vec![message!(
+        (_, name @ ("yaml" | "xml" | "toml")) if text.len() > syntax::max_checked_bytes(name) => Ok(vec![message!(
             SyntaxNotChecked,
             "the content is too large for syntax validation"
         )]),

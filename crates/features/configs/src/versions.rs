@@ -232,14 +232,15 @@ impl Configs {
     /// Shows one version of a configuration.
     pub async fn get_version(self: &Arc<Self>, caller: &Caller, request: GetVersion) -> ApiResult<ConfigVersion> {
         let (id, history) = self.read_history(caller, &request.config).await?;
-        let entry = find_version(&history, &id, request.number)?;
-        Ok(ConfigVersion {
-            summary: entry.map(describe_entry).unwrap_or_default(),
-            content: visible_content(
-                entry.and_then(|entry| entry.version.as_ref()),
-                sees_config_secrets(caller, &id),
-            ),
+        self.run_job(caller, move |_, caller| {
+            let entry = find_version(&history, &id, request.number)?;
+            let version = entry.and_then(|entry| entry.version.as_ref());
+            Ok(ConfigVersion {
+                summary: entry.map(describe_entry).unwrap_or_default(),
+                content: visible_content(version, sees_config_secrets(caller, &id)),
+            })
         })
+        .await
     }
 
     /// Shows the difference between two versions.

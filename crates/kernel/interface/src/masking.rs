@@ -97,13 +97,32 @@ fn name_of_line(line: &str) -> &str {
     line.split_at(line.find(SEPARATORS).map_or(depth, |at| at + 1)).0
 }
 
-/// Whether `line` has the value, or a part of it, of the secret that the line `named` names.
-fn continues_secret(named: &str, line: &str) -> bool {
-    let depth_of = |line: &str| line.len() - line.trim_start().len();
-    let text = line.trim_start();
-    let is_json_name = named.trim_end().ends_with("\":") && text.starts_with('"') && !text.contains("\":");
-    let is_sibling_value = text.starts_with("- ") || text.starts_with("<value") || is_json_name;
-    depth_of(line) > depth_of(named) || (depth_of(line) == depth_of(named) && is_sibling_value)
+fn depth_of(line: &str) -> usize {
+    line.len() - line.trim_start().len()
+}
+
+/// The shape of a line that names a secret.
+#[derive(Clone, Copy)]
+struct SecretLine {
+    depth: usize,
+    ends_with_json_name: bool,
+}
+
+impl SecretLine {
+    fn of(line: &str) -> SecretLine {
+        SecretLine {
+            depth: depth_of(line),
+            ends_with_json_name: line.trim_end().ends_with("\":"),
+        }
+    }
+
+    /// Whether `line` has the value of the secret, or a part of it.
+    fn is_continued_by(self, line: &str) -> bool {
+        let text = line.trim_start();
+        let is_json_value = self.ends_with_json_name && text.starts_with('"') && !text.contains("\":");
+        let is_sibling_value = text.starts_with("- ") || text.starts_with("<value") || is_json_value;
+        depth_of(line) > self.depth || (depth_of(line) == self.depth && is_sibling_value)
+    }
 }
 
 /// Masks the value of each line that mentions a secret or has a URL with a user, and the lines that continue it.
@@ -112,15 +131,15 @@ pub fn mask_text(text: &str, sees_secrets: bool) -> Cow<'_, str> {
         return text.into();
     }
     let mut masked = String::with_capacity(text.len());
-    let mut secret_line = None;
+    let mut secret_line: Option<SecretLine> = None;
     for line in text.split_inclusive('\n') {
         if line.trim().is_empty() {
             masked.push_str(line);
-        } else if secret_line.is_some_and(|named| continues_secret(named, line)) {
-            let indentation = line.split_at(line.len() - line.trim_start().len()).0;
+        } else if secret_line.is_some_and(|named| named.is_continued_by(line)) {
+            let indentation = line.split_at(depth_of(line)).0;
             masked.extend([indentation, MASK, "\n"]);
         } else if is_secret_line(line) {
-            secret_line = Some(line);
+            secret_line = Some(SecretLine::of(line));
             masked.extend([name_of_line(line), MASK, "\n"]);
         } else {
             secret_line = None;
