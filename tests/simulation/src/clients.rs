@@ -68,6 +68,10 @@ pub(crate) trait Subscriber {
 pub(crate) trait ConfigListener {
     /// Waits for the next change, poll or keepalive, and returns the client's cache.
     async fn next_config(&mut self) -> Reply<(Contact, ConfigView)>;
+    /// Whether it got its latest version from a member that had refused the read twice.
+    fn has_insisted(&self) -> bool {
+        false
+    }
 }
 
 impl Failure {

@@ -19,7 +19,7 @@ use crate::os::process::Process;
 use crate::os::script::{self, execute, wait};
 use crate::plan::Plan;
 use crate::timeline::note;
-use crate::workload::{browser, configs, consumers, fleet, hostile, locks, operator, providers};
+use crate::workload::{browser, configs, consumers, fleet, hostile, locks, operator, providers, rules};
 
 /// How long deployments, operators and faults keep starting something new.
 const ACTIVE_TIME: Duration = Duration::from_secs(45);
@@ -113,6 +113,22 @@ fn start_coordination(site: &Rc<Site>, end: Time) -> Vec<Process> {
             )
         };
         processes.extend((0..2).map(contender));
+    }
+    if site.plan.has_rules {
+        processes.push(Process::start(
+            &site.new_client_host(),
+            rules::change_rules(site.clone(), end),
+        ));
+        processes.push(Process::start(
+            &site.new_client_host(),
+            rules::check_verdicts(site.clone()),
+        ));
+    }
+    if site.plan.has_rules && site.plan.has_auth {
+        processes.push(Process::start(
+            &site.new_client_host(),
+            rules::guess_token(site.clone()),
+        ));
     }
     if site.plan.has_browser {
         processes.push(Process::start(&site.new_client_host(), browser::browse(site.clone())));

@@ -43,6 +43,10 @@ pub(crate) struct Plan {
     pub(crate) has_late_drains: bool,
     /// Whether the Nacos gRPC providers can reconnect twice in a row, as the Java client does.
     pub(crate) has_double_reconnects: bool,
+    /// Whether the world runs `workload/rules.rs`.
+    pub(crate) has_rules: bool,
+    /// Whether providers outlive an unanswered registration only briefly, so that their life fits into a long pause.
+    pub(crate) has_short_lives: bool,
 }
 
 /// The permissions of the hostile account, which is always an operator of its sandbox.
@@ -128,6 +132,8 @@ impl Plan {
             has_scoped_pollers: false,
             has_late_drains: false,
             has_double_reconnects: false,
+            has_rules: false,
+            has_short_lives: false,
         };
         plan.hostile = (plan.has_auth && one_in(2)).then(|| HostileAccount {
             shares_namespace: one_in(2),
@@ -140,6 +146,9 @@ impl Plan {
             plan.has_scoped_pollers = plan.has_auth && one_in(2);
             plan.has_late_drains = one_in(2);
             plan.has_double_reconnects = !plan.has_redo_timer && one_in(3);
+            // A full state refuses configs.
+            plan.has_rules = one_in(4) && !plan.hostile.is_some_and(|hostile| hostile.can_fill_state);
+            plan.has_short_lives = plan.faults.contains(&Fault::Pause) && one_in(2);
         });
         plan
     }
@@ -154,6 +163,7 @@ impl Plan {
             services: Vec::new(),
             config_teams: Vec::new(),
             has_fleet: true,
+            has_rules: false,
             hostile: None,
             ..plan
         }

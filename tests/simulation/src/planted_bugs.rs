@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use orana_member::simulation::Bug;
 
 use crate::model::disturbances::Fault;
-use crate::model::names::{Protocol, SiteId};
+use crate::model::names::{Protocol, Service, SiteId};
 use crate::os::random::set_seed;
 use crate::plan::{Operation, Plan};
 use crate::replay::WorldKind;
@@ -13,7 +13,7 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 22] = [
+const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::BlindMerge, 710_017),
     (Bug::LingeringConnection, 2_433_425),
     (Bug::MistakenReconnect, 11_657),
@@ -23,10 +23,13 @@ const PLANTED_BUGS: [(Bug, u64); 22] = [
     (Bug::LostPush, 0),
     (Bug::IgnoredTimeSetback, 1_798_850_154_792),
     (Bug::WithheldEmptyRepeat, 1_798_998_749_234),
-    (Bug::AbandonedRegistration, 1_798_998_749_216),
+    (Bug::AbandonedRegistration, 965_609),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 656),
     (Bug::ErasedDescription, 21),
+    (Bug::OutdatedConfigRead, 184),
+    (Bug::SplitVirtualAddress, 20),
+    (Bug::UnmaskedDryRun, 16),
     (Bug::BlindRollout, 6),
     (Bug::EagerGate, 6),
     (Bug::VolatileVote, 3),
@@ -66,8 +69,9 @@ pub(crate) fn check() -> bool {
 fn can_expose(seed: u64, bug: Bug) -> bool {
     set_seed(seed);
     let plan = Plan::draw();
-    // These worlds take longer, and no planted bug needs them.
-    if plan.hostile.is_some() && WorldKind::of(seed) == WorldKind::Deployment && bug != Bug::UnfilteredView {
+    // These worlds take longer, and few planted bugs need them.
+    let needs_hostile = matches!(bug, Bug::UnfilteredView | Bug::SplitVirtualAddress);
+    if plan.hostile.is_some() && WorldKind::of(seed) == WorldKind::Deployment && !needs_hostile {
         return false;
     }
     let has_only_partitions = plan.sites == [(SiteId::East, 3)] && plan.faults == [Fault::MemberPartition];
@@ -81,6 +85,13 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
         }
         Bug::UnwrittenConfig => !plan.config_teams.is_empty() && plan.faults == [Fault::FullDisk],
         Bug::UnfilteredView => plan.hostile.is_some(),
+        Bug::SplitVirtualAddress => {
+            plan.hostile.is_some_and(|hostile| hostile.shares_namespace)
+                && plan.protocols.contains(&Protocol::Eureka)
+                && plan.services.contains(&Service::Shop)
+        }
+        Bug::OutdatedConfigRead => has_only_partitions && plan.has_balancer && !plan.config_teams.is_empty(),
+        Bug::UnmaskedDryRun => plan.has_rules && plan.has_auth,
         Bug::HastyDrain => plan.faults.is_empty() && plan.operations.contains(&Operation::Drain),
         Bug::LostPush => plan.faults.is_empty() && plan.protocols.contains(&Protocol::NacosGrpc),
         Bug::IgnoredTimeSetback => {
@@ -96,8 +107,12 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
         }
         Bug::AbandonedRegistration => {
             plan.sites == [(SiteId::East, 3)]
-                && plan.faults.contains(&Fault::Pause)
-                && plan.protocols.contains(&Protocol::NacosHttp)
+                && plan.faults == [Fault::Pause]
+                && plan.has_short_lives
+                && plan.max_fault_interval.as_secs() <= 10
+                && !plan.has_balancer
+                && !plan.operations.contains(&Operation::KillProvider)
+                && !plan.protocols.contains(&Protocol::NacosGrpc)
         }
         Bug::MistakenReconnect => {
             plan.has_double_reconnects

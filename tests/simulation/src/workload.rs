@@ -8,6 +8,7 @@ pub(crate) mod hostile;
 pub(crate) mod locks;
 pub(crate) mod operator;
 pub(crate) mod providers;
+pub(crate) mod rules;
 
 use std::time::Duration;
 

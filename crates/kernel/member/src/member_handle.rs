@@ -24,6 +24,7 @@ use crate::peer::{CallError, ClusterId, MemberId, PeerService};
 use crate::recovery::backup::Backup;
 use crate::replica::Completion;
 use crate::runtime::supervisor::TaskMonitor;
+use crate::simulation::{Bug, has_bug};
 use crate::timings::WriteTimings;
 use crate::watches::{WatchHandle, WatchObserver, WatchStats};
 
@@ -240,31 +241,32 @@ impl MemberHandle {
 
     /// Keeps a polling client from reading an outdated config after another member has announced a newer one. Unless the
     /// other members are known to be down, a member without quorum refuses the first reads, and all reads after
-    /// [`MemberHandle::note_other_config_version`]. `reader` identifies the client and the config.
+    /// [`MemberHandle::note_other_config_version`]. `reader` identifies the client and the config within
+    /// `account`, so that no client can speak for another team's behind the same NAT address.
     ///
     /// # Errors
     /// The client must try another member.
-    pub fn admit_config_read(&self, reader: impl Hash) -> Result<(), MemberError> {
+    pub fn admit_config_read(&self, account: &str, reader: impl Hash) -> Result<(), MemberError> {
         let cluster = &self.local.cluster;
-        if self.may_miss_writes() && cluster.connections.sheds_config_read(reader, Instant::now()) {
+        if self.may_miss_writes() && cluster.connections.sheds_config_read(account, reader, Instant::now()) {
             return Err(MemberError::NoQuorum);
         }
         Ok(())
     }
 
     /// Records that a polling client has a version of a config that this member does not have.
-    pub fn note_other_config_version(&self, reader: impl Hash) {
+    pub fn note_other_config_version(&self, account: &str, reader: impl Hash) {
         if self.may_miss_writes() {
             self.local
                 .cluster
                 .connections
-                .note_other_version(reader, Instant::now());
+                .note_other_version(account, reader, Instant::now());
         }
     }
 
     fn may_miss_writes(&self) -> bool {
         let cluster = &self.local.cluster;
-        !cluster.has_quorum() && cluster.can_others_lead()
+        !cluster.has_quorum() && cluster.can_others_lead() && !has_bug(Bug::OutdatedConfigRead)
     }
 
     /// Whether a client on `host` may open a session here. If only the other members may have quorum, a host has to

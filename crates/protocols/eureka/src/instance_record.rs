@@ -2,6 +2,7 @@
 
 use orana_catalog::{ListedEntry, NewRegistration, application_directory};
 use orana_core::Timestamp;
+use orana_member::simulation::{Bug, has_bug};
 use orana_state::setting::OverrideStatus;
 use orana_state::{
     Address, ClientProtocol, InstanceKind, InstanceRecord, LeaseId, RegistrationKey, RegistrationOwner,
@@ -176,7 +177,7 @@ fn of_other_protocol(service: &str, record: InstanceRecord, times: RecordTimes) 
     let address = Address::new(record.host, record.port);
     // Clients split a virtual address at commas, so `cart,bank` would be found as `bank`, which its author may not own.
     let is_one_name = !service.contains(',') && service.trim() == service;
-    let vip_address = is_one_name.then(|| service.to_owned());
+    let vip_address = (is_one_name || has_bug(Bug::SplitVirtualAddress)).then(|| service.to_owned());
     let mut listed = InstanceInfo {
         home_page_url: Some(format!("{scheme}://{address}/")),
         secure_health_check_url: has_only_tls.then(|| health_url.clone()),

@@ -137,10 +137,11 @@ impl Subscriber for EurekaClient {
         }
         let contact = self.poll().await?;
         self.is_poll_due = false;
-        let callable = self
-            .registry
-            .values()
-            .filter(|instance| instance["vipAddress"] == service.name() && instance["status"] == "UP");
+        // As in Netflix's client, a virtual address is a list of names.
+        let callable = self.registry.values().filter(|instance| {
+            let mut names = instance["vipAddress"].as_str().unwrap_or_default().split(',');
+            names.any(|name| name.eq_ignore_ascii_case(service.name())) && instance["status"] == "UP"
+        });
         Ok(list_view(
             contact,
             callable.map(|instance| url_address(text(&instance["homePageUrl"]))),

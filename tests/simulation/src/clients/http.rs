@@ -43,6 +43,13 @@ impl HttpClient {
         }
     }
 
+    /// Makes the next request open a connection if a load balancer could send that one to another member.
+    pub(super) fn leave_balancer_connection(&mut self) {
+        if self.route.is_balanced(self.port) {
+            self.connections.clear();
+        }
+    }
+
     /// Sends a request without a body.
     pub(crate) async fn call(&mut self, method: &str, path: &str) -> Reply<Response> {
         self.send(request(method, path, &[], String::new())).await

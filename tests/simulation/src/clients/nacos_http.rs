@@ -1,5 +1,6 @@
 //! A Nacos 1.x client. It sends each naming request to a random server, and long-polls for configs.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
@@ -31,6 +32,9 @@ pub(crate) struct NacosHttpClient {
     is_retrying: bool,
     config: ConfigView,
     config_md5: String,
+    /// How often each member has refused to read the config since it last served it.
+    refused_reads: BTreeMap<Ipv4Addr, u32>,
+    has_insisted: bool,
 }
 
 impl NacosHttpClient {
@@ -40,6 +44,8 @@ impl NacosHttpClient {
             is_retrying: true,
             config: ConfigView::default(),
             config_md5: String::new(),
+            refused_reads: BTreeMap::new(),
+            has_insisted: false,
         }
     }
 
@@ -203,8 +209,21 @@ impl ConfigListener for NacosHttpClient {
             .await?;
         self.http.timeout = REQUEST_TIMEOUT;
         if !changed.body.trim_ascii().is_empty() {
-            self.read_config().await?;
+            // As in the Python and Node.js clients, the read does not use the connection of the long poll.
+            self.http.leave_balancer_connection();
+            let route = self.http.route.clone();
+            let read = self.read_config().await;
+            let refusals = self.refused_reads.entry(route.contact(Port::Nacos).member).or_default();
+            match &read {
+                Ok(()) => self.has_insisted = std::mem::take(refusals) >= 2,
+                Err(_) => *refusals += 1,
+            }
+            read?;
         }
         Ok((self.http.route.contact(Port::Nacos), self.config))
+    }
+
+    fn has_insisted(&self) -> bool {
+        self.has_insisted
     }
 }

@@ -47,6 +47,10 @@ impl Route {
         }
     }
 
+    pub(super) fn is_balanced(&self, port: Port) -> bool {
+        balancer::backend_of(current_ip(), self.address(port)).is_some()
+    }
+
     /// The member that has just responded.
     pub(super) fn contact(&self, port: Port) -> Contact {
         Contact {

@@ -11,6 +11,7 @@ use crate::clients::{Reply, text};
 use crate::model::names::{CLASSIFIED, DEPLOYER, HOSTILE_USER, INTERFACE, SANDBOX, Service, Team, VAULT};
 use crate::os::script::{execute, wait, wait_for};
 use crate::plan::HostileAccount;
+use crate::workload::rules;
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Long enough for the first administrator to be created, or for a write to reach all members.
@@ -42,6 +43,12 @@ pub(crate) async fn set_up(sites: &[Rc<Site>]) {
         }
     }
     wait(SETTLE_TIME).await;
+    if sites[0].plan.has_rules {
+        execute(&sites[0].new_client_host(), rules::set_up(sites[0].clone()))
+            .await
+            .expect("the routed service is registered");
+        wait(SETTLE_TIME).await;
+    }
 }
 
 async fn create_teams(site: Rc<Site>) -> Reply<()> {

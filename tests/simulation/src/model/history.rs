@@ -31,6 +31,8 @@ pub(crate) struct History {
     pub(crate) listeners: Vec<Listener>,
     /// For each holder of the lock: from its acquisition to the sending of the last request that a member answered.
     pub(crate) lock_tenures: Vec<Range<Time>>,
+    /// Whether the routing rule of `workload/rules.rs` leaves its consumer without a provider.
+    pub(crate) is_blocked_by_rule: Option<Register<bool>>,
     /// Only in a rollout world.
     pub(crate) fleet: Option<Fleet>,
     /// Valid requests that have failed.
@@ -131,7 +133,7 @@ pub(crate) struct Listener {
     pub(crate) protocol: Protocol,
     pub(crate) is_in_canary: bool,
     pub(crate) views: Vec<(Contact, ConfigView)>,
-    /// When it read an older version on its own initiative, at a member that admitted to having no quorum.
+    /// When it read an older version on its own initiative or at its third attempt, at a member that admitted to having no quorum.
     pub(crate) reads_without_quorum: Vec<Time>,
 }
 

@@ -125,7 +125,7 @@ async fn listen(listener: Listener, mut client: impl ConfigListener) {
                     note(topic, format!("{name} at {} has {view:?}", contact.member));
                 }
                 let is_older = previous.is_some_and(|previous| view.content < previous.content);
-                if reads_unprompted && is_older && !is_writable(contact.member).await {
+                if (reads_unprompted || client.has_insisted()) && is_older && !is_writable(contact.member).await {
                     with_history(|history| history.listeners[index].reads_without_quorum.push(contact.at));
                 }
                 with_history(|history| history.listeners[index].views.push((contact, view)));

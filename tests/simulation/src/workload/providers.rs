@@ -133,7 +133,9 @@ async fn supervise(site: Rc<Site>, provider: ProviderProcess, end: Time) {
         Protocol::ZooKeeper => Process::start(&host, provider.run(CuratorClient::new(route))),
         Protocol::Console => unreachable!("the console provides no service"),
     };
-    let lifetime = if one_in(3) {
+    let lifetime = if site.plan.has_short_lives {
+        millis(11_000..13_000)
+    } else if one_in(3) {
         millis(500..10_000)
     } else {
         millis(10_000..60_000)

@@ -250,7 +250,7 @@ impl EvaluationCache {
         evaluation.cause = evaluation
             .main_rule()
             .map(|rule| ServiceClauses::read(book, &service.id.namespace, &routed).blocking_rule(rule));
-        let evaluation = Arc::new(evaluation);
+        let evaluation = Arc::new(evaluation.masked());
         let mut cache = self.0.lock();
         if cache.len() >= MAX_EVALUATIONS {
             cache.clear();

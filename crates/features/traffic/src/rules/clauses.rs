@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use orana_api::MASK;
 use orana_api::rules::{RuleAction, RuleClause, RuleMatch, RuleOverride, RuleSetting, WeightGroup};
-use orana_core::{ServiceUrl, is_secret_name, percent};
+use orana_core::{ServiceUrl, percent};
+use orana_kernel::masking::is_secret_entry;
 use orana_wire::rule::yaml::{self, YamlNode, YamlValue};
 
 use super::index::rule_subject_of;
@@ -225,7 +226,7 @@ fn read_setting(name: &str, value: &str) -> RuleSetting {
     RuleSetting {
         method: method.map(str::to_owned),
         name: name.to_owned(),
-        value: if is_secret_name(name) { MASK } else { value }.to_owned(),
+        value: if is_secret_entry(name, value) { MASK } else { value }.to_owned(),
     }
 }
 
@@ -255,7 +256,7 @@ fn read_matches(side: &str, nothing: &str) -> Option<Vec<RuleMatch>> {
     let read = |part: &str| {
         let (key, values) = part.split_once('=').filter(|(_, values)| !values.contains('='))?;
         let name = key.trim_end_matches('!').trim();
-        let values = if is_secret_name(name) { MASK } else { values };
+        let values = if is_secret_entry(name, values) { MASK } else { values };
         Some(RuleMatch {
             key: name
                 .trim_start_matches("consumer.")

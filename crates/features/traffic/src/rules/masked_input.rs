@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use orana_core::{ServiceUrl, is_secret_name};
 use orana_kernel::masking::{is_secret_entry, without_secrets};
+use orana_member::simulation::{Bug, has_bug};
 
+use super::dry_run::RuleEvaluation;
 use super::index::TUNING_PARAMETERS;
 use super::routed_service::{RoutedService, RuleSource};
 use super::value::RuleValue;
@@ -29,7 +31,7 @@ impl RoutedService {
     /// The service as a caller sees it. Without `sees_secrets`, the secrets in all its URLs are masked.
     #[must_use]
     pub fn masked(mut self, sees_secrets: bool) -> RoutedService {
-        if sees_secrets {
+        if sees_secrets || has_bug(Bug::UnmaskedDryRun) {
             return self;
         }
         let mask = |url: &mut ServiceUrl| {
@@ -53,11 +55,36 @@ impl RoutedService {
     }
 }
 
+impl RuleEvaluation {
+    /// Masks the secrets in the rules that it quotes, because all callers share a verdict.
+    #[must_use]
+    pub fn masked(mut self) -> RuleEvaluation {
+        let causes = self.cause.iter_mut().map(|cause| &mut cause.rule);
+        for rule in self.disabled.values_mut().chain(causes) {
+            *rule = mask_stage(rule);
+        }
+        for (rule, consumers) in std::mem::take(&mut self.blocked) {
+            self.blocked.entry(mask_stage(&rule)).or_default().extend(consumers);
+        }
+        self
+    }
+}
+
+/// Masks the description of a stage: a condition, or `OVERRIDE: NAME BEFORE → AFTER, …`.
+fn mask_stage(text: &str) -> String {
+    let has_secret = |changes: &str| changes.split(' ').any(|word| is_secret_entry(word, word));
+    match text.split_once(": ") {
+        Some((name, changes)) if changes.contains('→') && has_secret(changes) => name.to_owned(),
+        _ => mask_values(text),
+    }
+}
+
 /// The rules as a caller sees them. Without `sees_secrets`, the values of secret parameters are masked.
 pub fn masked_rules<'a>(
     rules: &'a RuleSource<'a>,
     sees_secrets: bool,
 ) -> impl Fn(&str) -> Option<Arc<str>> + Sync + 'a {
+    let sees_secrets = sees_secrets || has_bug(Bug::UnmaskedDryRun);
     move |key| rules(key).map(|text| if sees_secrets { text } else { mask_rule(&text).into() })
 }
 
@@ -167,6 +194,24 @@ mod tests {
             "configs:\n- parameters:\n    getToken.timeout: 500",
         ] {
             assert_eq!(mask_rule(text), text);
+        }
+    }
+
+    #[test]
+    fn a_verdict_quotes_no_secret() {
+        for (stage, expected) in [
+            ("=> token=s3", "=> token=masked"),
+            (
+                "a.configurators: disabled none → true for 1 of 1",
+                "a.configurators: disabled none → true for 1 of 1",
+            ),
+            ("a.configurators: token s3 → s4 for 1 of 1", "a.configurators"),
+            (
+                "a.configurators: db none → sql://app:s3@db for 1 of 1",
+                "a.configurators",
+            ),
+        ] {
+            assert_eq!(mask_stage(stage), expected);
         }
     }
 }

@@ -51,18 +51,15 @@ impl Catalog {
             let _ = tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up()).await;
         }
         if !self.prepare_config_read().await? {
-            self.member.admit_config_read(polling_reader(caller, id))?;
+            self.member
+                .admit_config_read(caller.name(), (caller.origin().address, id))?;
         }
         Ok(())
     }
 
     /// Records that a polling client listens to a config with another version than this member's.
     pub fn note_other_version(&self, caller: &Caller, id: &ConfigId) {
-        self.member.note_other_config_version(polling_reader(caller, id));
+        self.member
+            .note_other_config_version(caller.name(), (caller.origin().address, id));
     }
-}
-
-/// The account is a part of it, so that no client can speak for another team's behind the same NAT address.
-fn polling_reader<'a>(caller: &'a Caller, id: &'a ConfigId) -> impl std::hash::Hash + 'a {
-    (caller.origin().address, caller.name(), id)
 }

@@ -68,8 +68,9 @@ struct TrackedTable {
     expected: HashMap<u64, ExpectedClients>,
     /// The hosts that have asked for a new session while this member was isolated.
     session_requests: HashMap<IpAddr, SessionRequests>,
-    /// The polling clients that have asked for a config while this member was isolated, by the hash of client and config.
-    config_readers: HashMap<u64, ConfigReader>,
+    /// The polling clients that have asked for a config while this member was isolated, by the hash of their account
+    /// and then of client and config.
+    config_readers: HashMap<u64, HashMap<u64, ConfigReader>>,
     /// The last call of [`ConnectionTracker::shed`]; `None` while there is a quorum.
     shed_at: Option<Instant>,
     has_rejected_writes: bool,
@@ -234,16 +235,17 @@ impl ConnectionTracker {
     }
 
     /// Whether a polling client's read of a config must be refused now. `reader` identifies the client and the config.
-    pub(crate) fn sheds_config_read(&self, reader: impl Hash, now: Instant) -> bool {
-        let reader = self.hasher.hash_one(reader);
+    pub(crate) fn sheds_config_read(&self, account: &str, reader: impl Hash, now: Instant) -> bool {
+        let (account, reader) = (self.hasher.hash_one(account), self.hasher.hash_one(reader));
         let mut table = self.table.lock();
-        table.config_reader(reader, now).is_none_or(|reader| !reader.admit(now))
+        let reader = table.config_reader(account, reader, now);
+        reader.is_some_and(|reader| !reader.admit(now))
     }
 
     /// Records that a polling client listens to a config with a version that this member does not have.
-    pub(crate) fn note_other_version(&self, reader: impl Hash, now: Instant) {
-        let reader = self.hasher.hash_one(reader);
-        if let Some(reader) = self.table.lock().config_reader(reader, now) {
+    pub(crate) fn note_other_version(&self, account: &str, reader: impl Hash, now: Instant) {
+        let (account, reader) = (self.hasher.hash_one(account), self.hasher.hash_one(reader));
+        if let Some(reader) = self.table.lock().config_reader(account, reader, now) {
             reader.had_other_version_at = Some(now);
         }
     }
@@ -283,7 +285,9 @@ impl ConnectionTracker {
         table
             .session_requests
             .retain(|_, requests| now < requests.last + RETURN_TIMEOUT);
-        table.config_readers.retain(|_, reader| now < reader.last + MAX_BACKOFF);
+        for readers in table.config_readers.values_mut() {
+            readers.retain(|_, reader| now < reader.last + MAX_BACKOFF);
+        }
         let due = table.take_connections(|tracked| {
             now >= tracked.arrived.max(since) + tracked.grace_period && !tracked.is_in_backoff(now)
         });
@@ -333,12 +337,14 @@ impl TrackedEntry {
 }
 
 impl TrackedTable {
-    /// `None` if the table is full.
-    fn config_reader(&mut self, reader: u64, now: Instant) -> Option<&mut ConfigReader> {
-        if self.config_readers.len() >= MAX_EXPECTED_CLIENTS && !self.config_readers.contains_key(&reader) {
+    /// `None` if the account has used up its share of the table.
+    fn config_reader(&mut self, account: u64, reader: u64, now: Instant) -> Option<&mut ConfigReader> {
+        let share = MAX_EXPECTED_CLIENTS / self.config_readers.len().max(1);
+        let readers = self.config_readers.entry(account).or_default();
+        if readers.len() >= share && !readers.contains_key(&reader) {
             return None;
         }
-        let reader = self.config_readers.entry(reader).or_insert(ConfigReader {
+        let reader = readers.entry(reader).or_insert(ConfigReader {
             last: now,
             refusals: 0,
             had_other_version_at: None,
@@ -537,14 +543,26 @@ mod tests {
     fn a_config_is_served_to_a_client_that_keeps_asking_unless_it_has_another_version() {
         let tracker = ConnectionTracker::default();
         let start = Instant::now();
-        let refusals = |reader, now| [(); 6].map(|()| tracker.sheds_config_read(reader, now));
+        let refusals = |reader, now| [(); 6].map(|()| tracker.sheds_config_read("cart", reader, now));
         assert_eq!(refusals("starting", start), [true, true, false, true, true, false]);
 
-        tracker.note_other_version("running", start);
+        tracker.note_other_version("cart", "running", start);
         assert_eq!(refusals("running", start), [true; 6]);
         assert!(
-            !tracker.sheds_config_read("running", start + RETURN_TIMEOUT),
+            !tracker.sheds_config_read("cart", "running", start + RETURN_TIMEOUT),
             "it has restarted"
         );
+    }
+
+    #[test]
+    fn an_account_that_fills_the_table_of_readers_affects_no_other() {
+        let tracker = ConnectionTracker::default();
+        let now = Instant::now();
+        for reader in 0..MAX_EXPECTED_CLIENTS {
+            assert!(tracker.sheds_config_read("dev", reader, now));
+        }
+        assert!(!tracker.sheds_config_read("dev", "one more", now));
+        let refusals = [(); 3].map(|()| tracker.sheds_config_read("prod", "shop", now));
+        assert_eq!(refusals, [true, true, false]);
     }
 }

@@ -54,6 +54,12 @@ pub enum Bug {
     UnwrittenConfig,
     /// A Nacos publish without a description erases the existing one.
     ErasedDescription,
+    /// An isolated member serves a polling client's first read of a config.
+    OutdatedConfigRead,
+    /// Eureka clients get a name with a comma as a list of virtual addresses.
+    SplitVirtualAddress,
+    /// A viewer's dry run compares with the real values of secrets.
+    UnmaskedDryRun,
     /// A rollout takes every response of a health endpoint for a pass.
     BlindRollout,
     /// The readiness gate takes every response of a readiness endpoint for a pass.

@@ -58,7 +58,13 @@ impl Vocabulary {
     /// Half of the subjects are the account's own, so that it has data, leases and drains to abuse.
     pub(super) fn subject(&self) -> Subject<'_> {
         let victim = pick(&self.services);
-        let own = pick(&[SANDBOX, "sandbox-api", "providers:sandbox.Api:1.0:a"]);
+        // The last names are within its scopes as a whole, but a protocol could find a victim in a part of them.
+        let own = pick(&[
+            SANDBOX,
+            "sandbox-api",
+            "providers:sandbox.Api:1.0:a",
+            pick(&["sandbox,shop", "routers:sandbox:,shop", "sandbox@@shop", "sandbox shop"]),
+        ]);
         let (namespace, group, service) = match random(0..8) {
             0..4 => (self.home, "DEFAULT_GROUP", own),
             4 | 5 => (victim.team().namespace(), victim.nacos_group(), victim.name()),
