@@ -1,4 +1,4 @@
-//! Starts the Java applications. Each one gets a host with a new address, like a pod, and knows only the proxy.
+//! Starts the applications. Each one gets a host with a new address, like a pod, and knows only the proxy.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::host::network::{NetworkHost, ProgramOnHost};
 use crate::host::paths;
 use crate::interop::{dubbo::DubboRelease, nacos_config_client};
 use crate::sdk::programs::BuiltBinary;
-use crate::{InteropProcess, InteropProgram, JavaProgram, TestScenario};
+use crate::{GoProgram, InteropProcess, InteropProgram, JavaProgram, TestScenario};
 
 /// The config that the listener watches. Its content is a version number.
 pub(super) const CONFIG_ID: &str = "chaos-version";
@@ -49,6 +49,9 @@ const CURATOR: JavaProgram = JavaProgram {
     with_sources_of: &["stage"],
 };
 const CONFIG_LISTENER: JavaProgram = nacos_config_client::JAVA_2;
+const COMPETITORS: GoProgram = GoProgram {
+    project: "linearizability",
+};
 
 /// Starts applications.
 pub(super) struct Launcher<'s> {
@@ -67,12 +70,12 @@ pub(super) struct Application {
 /// Builds the applications, which needs the network of the host.
 ///
 /// # Errors
-/// If Maven fails.
+/// If Maven or Go fails.
 pub fn build_programs() -> Result<()> {
     for program in [&SPRING, DubboRelease::Java33.program(), &CURATOR, &CONFIG_LISTENER] {
         program.command(&paths::target())?;
     }
-    Ok(())
+    COMPETITORS.command(&paths::target()).map(drop)
 }
 
 /// Like [`build_programs`], for the applications of [`releases`](super::releases) and
@@ -190,6 +193,18 @@ impl<'s> Launcher<'s> {
         let listen = format!("LISTEN {CONFIG_ID} DEFAULT_GROUP");
         listener.process.request(&listen, "LISTENING", START_TIMEOUT)?;
         Ok(listener)
+    }
+
+    /// The Go clients that compete for a znode and a config with compare-and-set.
+    pub(super) fn start_competitors(&self, cli: &OperatorCli) -> Result<Application> {
+        cli.run(
+            PROXY,
+            &["config", "put", "chaos-register", "--file", "-", "--yes"],
+            "first",
+        )?;
+        self.start(&COMPETITORS, "competitors", |_| {
+            vec![PROXY.to_string(), WORKER_USER.to_owned(), PASSWORD.to_owned()]
+        })
     }
 
     fn start(

@@ -30,6 +30,7 @@ pub(super) enum Guarantee {
     Removal,
     Drain,
     Durability,
+    Linearizability,
     Locks,
     Configs,
     Convergence,
@@ -63,6 +64,7 @@ pub(super) fn violations(history: &History) -> Vec<Violation> {
         exited_providers_leave,
         safe_providers_are_not_used,
         writes_keep_their_outcome,
+        compare_and_set_is_linearizable,
         the_lock_has_one_holder,
         configs_never_go_back,
         views_converge,
@@ -209,6 +211,15 @@ pub(super) fn disagreements(survey: &Survey) -> Vec<Violation> {
         violations.push(Guarantee::Convergence.violated(survey.at, format!("{observer}: {problem}")));
     }
     violations
+}
+
+/// A history without successes or without conflicts would prove nothing.
+fn compare_and_set_is_linearizable(history: &History) -> Vec<Violation> {
+    let registers = history.registers.iter();
+    registers
+        .filter(|register| register.verdict != "Ok" || register.successes == 0 || register.conflicts == 0)
+        .map(|register| Guarantee::Linearizability.violated(register.at, format!("{register:?}")))
+        .collect()
 }
 
 /// Applications start and drains finish, whichever faults the plan combines them with.

@@ -32,6 +32,8 @@ pub(super) struct History {
     /// The highest config version that the publisher has tried to publish.
     pub(super) attempted_version: u64,
     pub(super) config_deliveries: Vec<ConfigDelivery>,
+    /// One for each protocol with compare-and-set.
+    pub(super) registers: Vec<RegisterHistory>,
     /// One before the first episode, and one after each episode.
     pub(super) surveys: Vec<Survey>,
     pub(super) resources: Vec<ResourceUsage>,
@@ -106,6 +108,18 @@ pub(super) enum WriteOutcome {
 pub(super) struct ConfigDelivery {
     pub(super) at: Time,
     pub(super) version: u64,
+}
+
+/// The compare-and-set requests of several clients for one value, and Porcupine's verdict about them.
+#[derive(Debug)]
+pub(super) struct RegisterHistory {
+    pub(super) at: Time,
+    pub(super) protocol: String,
+    pub(super) successes: u64,
+    pub(super) conflicts: u64,
+    pub(super) unknown_outcomes: u64,
+    /// `Ok`, `Illegal`, or `Unknown` if the checker ran out of time.
+    pub(super) verdict: String,
 }
 
 /// What members and applications see after the faults of an episode have ended.

@@ -5,19 +5,26 @@
 //! HELD CLIENT FROM_MILLIS UNTIL_MILLIS           the Curator application
 //! WRITE MILLIS NUMBER acknowledged|rejected|unknown
 //! CHANGED DATA_ID GROUP VERSION                  the config listener
+//! HISTORY PROTOCOL SUCCESSES CONFLICTS UNKNOWN VERDICT      the competitors, at the end
 //! ```
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
 use super::applications::{Application, Launcher};
-use super::history::{Call, ConfigDelivery, History, LockHold, Recorder, Time, View, WriteOutcome, ZnodeWrite};
+use super::history::{
+    Call, ConfigDelivery, History, LockHold, Recorder, RegisterHistory, Time, View, WriteOutcome, ZnodeWrite,
+};
 use super::in_parallel;
 use super::plan::Stack;
 
 /// Enough for the cause of a failed call. Dubbo's messages go on for thousands of characters.
 const MAX_ERROR_CHARS: usize = 160;
+/// Longer than Porcupine may take for one history.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
+const COMPARE_AND_SET_PROTOCOLS: usize = 2;
 
 pub(super) struct Observer {
     kind: ObserverKind,
@@ -89,6 +96,26 @@ fn record(kind: ObserverKind, line: &str, recorder: &Recorder) -> Result<()> {
             version: if content.is_empty() { 0 } else { content.parse()? },
         }),
         _ => {}
+    }
+    Ok(())
+}
+
+/// Stops the competitors, and records what they say about their histories.
+pub(super) fn collect_registers(mut competitors: Application, recorder: &Recorder) -> Result<()> {
+    competitors.process.send_line("CHECK")?;
+    for _ in 0..COMPARE_AND_SET_PROTOCOLS {
+        let line = competitors.process.wait_for("HISTORY", CHECK_TIMEOUT)?;
+        let [protocol, successes, conflicts, unknown, verdict] = Vec::from_iter(line.split(' '))[..] else {
+            bail!("cannot parse `{line}`");
+        };
+        recorder.history().registers.push(RegisterHistory {
+            at: recorder.now(),
+            protocol: protocol.to_owned(),
+            successes: successes.parse()?,
+            conflicts: conflicts.parse()?,
+            unknown_outcomes: unknown.parse()?,
+            verdict: verdict.to_owned(),
+        });
     }
     Ok(())
 }

@@ -59,6 +59,7 @@ pub(super) fn run(scenario: &TestScenario, recorder: &Recorder, episodes: impl I
     };
     runner.start_missing_providers()?;
     let mut observers = Observer::start_all(&runner.launcher)?;
+    let competitors = runner.launcher.start_competitors(&cluster.cli)?;
 
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
@@ -73,6 +74,7 @@ pub(super) fn run(scenario: &TestScenario, recorder: &Recorder, episodes: impl I
         drop(guard);
         collector.join().expect("the collector does not panic").and(outcome)
     })?;
+    observers::collect_registers(competitors, recorder)?;
     runner.read_stored_znodes()
 }
 

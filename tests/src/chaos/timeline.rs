@@ -49,6 +49,12 @@ fn describe_calls(history: &History, period: Range<Time>) -> String {
 fn describe_totals(history: &History) -> String {
     let writes = |outcome| history.writes.iter().filter(|write| write.outcome == outcome).count();
     let usage = history.resources.iter();
+    let registers = history.registers.iter().map(|register| {
+        format!(
+            "compare-and-set over {}: {} successes, {} conflicts, {} unknown",
+            register.protocol, register.successes, register.conflicts, register.unknown_outcomes
+        )
+    });
     [
         describe_calls(history, Time::ZERO..Time::MAX),
         format!(
@@ -57,6 +63,7 @@ fn describe_totals(history: &History) -> String {
             writes(WriteOutcome::Rejected),
             writes(WriteOutcome::Unknown)
         ),
+        Vec::from_iter(registers).join("\n"),
         format!("lock holds: {}", history.lock_holds.len()),
         format!("config versions received: {}", history.config_deliveries.len()),
         format!(

@@ -1,7 +1,7 @@
 //! Each check accepts a correct history and rejects one with its violation.
 
 use super::*;
-use crate::chaos::history::{ConfigDelivery, LockHold, Note, ProviderId, View, ZnodeWrite};
+use crate::chaos::history::{ConfigDelivery, LockHold, Note, ProviderId, RegisterHistory, View, ZnodeWrite};
 
 const PROVIDER: ProviderId = 1;
 const OTHER: ProviderId = 2;
@@ -238,5 +238,29 @@ fn a_member_stays_near_its_first_resource_usage() {
             ..History::default()
         };
         assert_eq!(violated(&history), expected, "{later:?}");
+    }
+}
+
+#[test]
+fn a_register_needs_a_legal_history_with_successes_and_conflicts() {
+    for (successes, conflicts, verdict, expected) in [
+        (9, 1, "Ok", &[][..]),
+        (9, 1, "Illegal", &[Guarantee::Linearizability]),
+        (9, 1, "Unknown", &[Guarantee::Linearizability]),
+        (0, 1, "Ok", &[Guarantee::Linearizability]),
+        (9, 0, "Ok", &[Guarantee::Linearizability]),
+    ] {
+        let history = History {
+            registers: vec![RegisterHistory {
+                at: at(1),
+                protocol: "nacos".to_owned(),
+                successes,
+                conflicts,
+                unknown_outcomes: 0,
+                verdict: verdict.to_owned(),
+            }],
+            ..History::default()
+        };
+        assert_eq!(violated(&history), expected);
     }
 }
