@@ -14,6 +14,8 @@ const CRATES: [&str; 3] = [
     "crates/sdk/orana-discovery/fuzz",
 ];
 const DEFAULT_SECONDS: u64 = 300;
+/// An input of 16 KiB may take one second, with all instrumentation, and 64 MiB at once.
+const COST_LIMITS: [&str; 3] = ["-max_len=16384", "-timeout=1", "-malloc_limit_mb=64"];
 
 /// Runs the targets with `topic` in their names, or all.
 pub(crate) fn run_targets(topic: Option<&str>) -> Result<()> {
@@ -54,6 +56,7 @@ fn run_target(directory: &str, target: &str, seconds: u64) -> Result<()> {
         .arg(corpus)
         .arg(format!("{directory}/seeds/{target}"))
         .args(["--", &format!("-max_total_time={seconds}")])
+        .args(COST_LIMITS)
         // cargo-fuzz passes unstable compiler options.
         .env("RUSTC_BOOTSTRAP", "1")
         // With this check, variables are on the heap. The Hessian decoder compares their addresses to limit the

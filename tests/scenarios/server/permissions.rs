@@ -4,6 +4,7 @@ mod accounts;
 mod audit;
 mod batches;
 mod client;
+mod cost_fuzzer;
 mod costs;
 mod derived_data;
 mod drainers;

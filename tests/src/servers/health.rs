@@ -28,6 +28,19 @@ fn status(process: u32, field: &str) -> Result<u64> {
     Ok(kib * 1024 / MIB)
 }
 
+/// The CPU time that all threads of a process have used, in steps of a clock tick.
+pub fn cpu_time(process: u32) -> Result<Duration> {
+    /// The position of `utime` after the name of the program; see proc_pid_stat(5). `stime` follows it.
+    const USER_TIME_FIELD: usize = 11;
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).context("the process is gone")?;
+    let (_, fields) = stat.rsplit_once(") ").context("no name in the status")?;
+    let times = fields.split(' ').skip(USER_TIME_FIELD).take(2);
+    let ticks = times.map(str::parse::<u64>).sum::<Result<u64, _>>()?;
+    Ok(Duration::from_millis(
+        ticks * 1_000 / rustix::param::clock_ticks_per_second(),
+    ))
+}
+
 /// Number of open file descriptors of a process.
 pub fn descriptors(process: u32) -> Result<usize> {
     Ok(fs::read_dir(format!("/proc/{process}/fd"))?.count())
