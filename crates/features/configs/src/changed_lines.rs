@@ -17,6 +17,8 @@ const SEPARATOR: &str = ", ";
 const MAX_PARSED_BYTES: usize = 32 << 10;
 /// An import writes thousands of configurations, and its summary shows a few lines.
 const MAX_COMPARED_CONFIGS: usize = 50;
+/// How much old and new content of one change is compared. Every list of changes compares it again, for each row.
+const MAX_COMPARED_BYTES: usize = 1 << 20;
 const MAX_SHOWN_CLAUSES: usize = 3;
 /// The beginnings of the lines that say nothing about a new or deleted rule.
 const RULE_FRAME: [&str; 6] = ["configVersion:", "scope:", "key:", "enabled: true", "runtime:", "side:"];
@@ -25,6 +27,7 @@ const RULE_FRAME: [&str; 6] = ["configVersion:", "scope:", "key:", "enabled: tru
 pub(crate) struct ChangedLines {
     removed: Vec<String>,
     added: Vec<String>,
+    compared_bytes: usize,
     /// Of the first rule.
     pub(crate) clauses: Option<RuleChange>,
     /// Whether a configuration gets its first version.
@@ -118,7 +121,13 @@ impl ChangedLines {
         Ok(changed)
     }
 
+    /// Adds nothing if the texts do not fit into [`MAX_COMPARED_BYTES`].
     pub(crate) fn add(&mut self, id: &ConfigId, before: &str, after: &str) {
+        let compared_bytes = self.compared_bytes + before.len() + after.len();
+        if compared_bytes > MAX_COMPARED_BYTES {
+            return;
+        }
+        self.compared_bytes = compared_bytes;
         if self.clauses.is_none() {
             self.clauses = changed_clauses(id, before, after);
         }
@@ -222,5 +231,14 @@ mod tests {
         );
         let expected = "password:******, size: 1 -> password:******, size: 2";
         assert_eq!(lines.summary().as_deref(), Some(expected));
+    }
+
+    #[test]
+    fn a_summary_leaves_out_the_configs_that_are_too_large() {
+        let mut lines = ChangedLines::default();
+        let id = ConfigId::new(&NamespaceId::public(), "G", "a.yaml").unwrap();
+        lines.add(&id, "a: 1\n", &"a: 2\n".repeat(MAX_COMPARED_BYTES / 4));
+        lines.add(&id, "b: 1", "b: 2");
+        assert_eq!(lines.summary().as_deref(), Some("b: 1 -> b: 2"));
     }
 }

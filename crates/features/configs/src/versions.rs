@@ -212,21 +212,24 @@ impl Configs {
     /// Lists the history of a configuration.
     pub async fn list_versions(self: &Arc<Self>, caller: &Caller, request: ListVersions) -> ApiResult<VersionList> {
         let (view, id) = self.open_config(caller, &request.config, Access::Read).await?;
-        let history = view.history(&id)?;
-        let canary_changes = view.canary_history(&id)?;
-        drop(view);
-        let mut selected = self.kernel.pages(&request).describing(&history, describe_entry)?;
-        for row in &mut selected.rows {
-            if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
-                row.change = lines.summary();
-                row.changed_values = lines.values();
+        self.run_job(caller, move |this, _| {
+            let history = view.history(&id)?;
+            let canary_changes = view.canary_history(&id)?;
+            drop(view);
+            let mut selected = this.kernel.pages(&request).describing(&history, describe_entry)?;
+            for row in &mut selected.rows {
+                if let Some(lines) = row.version.and_then(|number| summarize_change(&history, &id, number)) {
+                    row.change = lines.summary();
+                    row.changed_values = lines.values();
+                }
             }
-        }
-        Ok(VersionList {
-            page: selected.page,
-            versions: selected.rows,
-            canary_events: describe_canary_changes(&history, &id, canary_changes),
+            Ok(VersionList {
+                page: selected.page,
+                versions: selected.rows,
+                canary_events: describe_canary_changes(&history, &id, canary_changes),
+            })
         })
+        .await
     }
 
     /// Shows one version of a configuration.
