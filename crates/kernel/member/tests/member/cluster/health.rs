@@ -95,7 +95,9 @@ fn an_outvoted_member_sheds_its_clients_and_does_not_lead_until_it_is_resynced()
         check_of(&members[diverged]) == StateCheck::Matches
     });
     assert!(members[diverged].has("/skipped"));
-    assert_eq!(members[diverged].handle().reason_not_ready(), None);
+    eventually("the member votes again and is ready", || {
+        members[diverged].handle().reason_not_ready().is_none()
+    });
 }
 
 #[test]
