@@ -24,6 +24,7 @@ mod init;
 mod instance;
 mod login;
 mod namespace;
+mod probe;
 mod problem;
 mod registry;
 mod resource;
@@ -111,6 +112,9 @@ commands! {
         /// Keep new instances out of service until they are ready
         #[command(visible_alias = "gates")]
         Gate(gate::GateCommand),
+        /// Tell rollouts and gates where the health endpoints are
+        #[command(visible_alias = "probes")]
+        Probe(probe::ProbeCommand),
     }
     "Configs and traffic" {
         /// Read, publish, compare and roll back configs

@@ -16,7 +16,7 @@ use orana_core::NamespaceId;
 
 use self::accounts::{login, oidc};
 use self::configs::{changes, rollouts, transfer};
-use self::deployments::gates;
+use self::deployments::{gates, probes};
 use self::diagnostics::{
     addresses, applications, clients, instances, namespaces, overview, search, services, timeline, tree, webhooks,
 };
@@ -76,6 +76,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["cluster", rest @ ..] => Box::pin(cluster::open(request, rest)).await,
         ["configs", rest @ ..] => Box::pin(configs::open(request, rest)).await,
         ["events", rest @ ..] => Box::pin(timeline::open(request, rest)).await,
+        ["probes", rest @ ..] => Box::pin(probes::open(request, rest)).await,
         ["gates", rest @ ..] => Box::pin(gates::open(request, rest)).await,
         ["instances", rest @ ..] => Box::pin(instances::open(request, rest)).await,
         ["monitor", rest @ ..] => Box::pin(monitor::open(request, rest)).await,

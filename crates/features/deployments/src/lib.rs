@@ -3,6 +3,7 @@
 //! ```text
 //!  drains/                   removes an address from all lists, and says when it is safe to stop
 //!  gates/                    holds new instances back until a probe passes
+//!  probe_policies.rs         where the health endpoints of a service are
 //!  overrides.rs              an operator's weight, metadata and enabled flag
 //!  persistent_instances.rs   instances that an operator registers
 //!  suspects.rs               instances that self-preservation keeps listed
@@ -16,6 +17,8 @@ mod drains;
 mod gates;
 mod overrides;
 mod persistent_instances;
+mod policy_subject;
+mod probe_policies;
 mod routes;
 mod suspects;
 

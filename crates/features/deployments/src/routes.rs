@@ -29,6 +29,8 @@ impl Deployments {
             .add(self, route(Viewer, Deployments::list_gates))
             .add(self, route(Operator, Deployments::set_gate))
             .add(self, route(Operator, Deployments::delete_gate))
+            .add(self, route(Viewer, Deployments::list_probe_policies))
+            .add(self, route(Operator, Deployments::set_probe_policy))
             .add(self, route(RoleOrDrainer(Viewer), Deployments::get_readiness))
             .add(self, route(RoleButNoGuest(Reader), Deployments::report_drains))
             .add(

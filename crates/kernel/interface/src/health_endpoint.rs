@@ -1,45 +1,109 @@
-//! Finds the health endpoint of an instance, for staged rollouts and the readiness gate.
+//! Finds the health endpoint of an instance, for rollouts and the readiness gate.
 //!
-//! A registration can choose the port and the path, but never the host: probes go only to the address that consumers call.
+//! A registration or a policy can choose the port and the path, but never the host: probes go only to the address that
+//! consumers call.
 
-use http::Uri;
-use orana_catalog::{HttpProbe, Instance};
-use orana_state::{ClientProtocol, InstanceKind, InstanceRecord};
-use orana_transport::{ApiError, ApiResult};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use http::{HeaderValue, Uri};
+use orana_access::Caller;
+use orana_api::probes::{NO_ACCOUNT, ProbeSettings};
+use orana_catalog::{FeatureRecord, HttpProbe, Instance, Records, Service, ServiceKind};
+use orana_core::Secret;
+use orana_state::gate::{WHOLE_NAMESPACE, policy_keys};
+use orana_state::{AccountId, Area, ClientProtocol, InstanceKind, InstanceRecord, Record};
 use orana_wire::eureka::decode_instance;
 use orana_wire::spring::ManagementMetadata;
+use serde::{Deserialize, Serialize};
 
-const MAX_PATH_BYTES: usize = 256;
+/// The longest path of an endpoint.
+pub const MAX_PATH_BYTES: usize = 256;
+/// Spring Boot's health group, below its health endpoint.
+const READINESS_GROUP: &str = "/readiness";
 
 /// What an operator has set instead of the values in the registration.
-#[derive(Clone, Copy, Default)]
-pub struct EndpointOverrides<'a> {
-    /// Replaces the port that the instance's metadata names.
-    pub port: Option<u16>,
-    /// Replaces the default path.
-    pub path: Option<&'a str>,
+#[derive(Default, Serialize, Deserialize)]
+pub struct ProbePolicyRecord {
+    /// What operators can read.
+    pub settings: ProbeSettings,
+    /// `USER:PASSWORD`, or a bearer token.
+    #[serde(serialize_with = "Secret::serialize_exposed_option")]
+    pub credentials: Option<Secret>,
 }
 
-impl EndpointOverrides<'_> {
-    /// `fields` are the names of the port and the path in the request.
-    pub fn validate(self, fields: [&str; 2]) -> ApiResult<()> {
-        let [port_field, path_field] = fields;
-        if self.port == Some(0) {
-            return Err(ApiError::field(port_field, "expected a port from 1 to 65535"));
-        }
-        let is_valid =
-            |path: &str| path.starts_with('/') && path.len() <= MAX_PATH_BYTES && path.parse::<Uri>().is_ok();
-        if !self.path.is_none_or(is_valid) {
-            let expected = format!("expected a path such as `/actuator/health`, of at most {MAX_PATH_BYTES} bytes");
-            return Err(ApiError::field(path_field, expected));
-        }
-        Ok(())
+impl Record for ProbePolicyRecord {
+    const AREA: Area = Area::ProbePolicies;
+    const VERSION: u8 = 1;
+}
+
+impl FeatureRecord for ProbePolicyRecord {
+    fn is_visible(_: &Records, caller: &Caller, key: &[&str], _: &[u8]) -> bool {
+        sees_policy(caller, key)
     }
 }
 
-/// The probe for an instance; `None` if it has no known plaintext HTTP port. `suffix` is added to a path that comes from
-/// the registration, and selects a health group such as `/readiness`.
-pub fn health_probe(instance: &Instance, overrides: EndpointOverrides<'_>, suffix: &str) -> Option<HttpProbe> {
+/// Whether a caller may see the probe policy or the readiness gate with this key.
+pub fn sees_policy(caller: &Caller, key: &[&str]) -> bool {
+    match *key {
+        [namespace, WHOLE_NAMESPACE] => caller.may_use_namespace(namespace),
+        [namespace, directory] => caller.sees(namespace, directory),
+        _ => false,
+    }
+}
+
+/// What a probe asks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProbeKind {
+    /// Whether the instance works.
+    Health,
+    /// Whether it has finished starting.
+    Readiness,
+}
+
+impl ProbePolicyRecord {
+    fn of_instance(records: &Records, service: &Service, instance: &Instance) -> ProbePolicyRecord {
+        let is_interface = service.kind == ServiceKind::Interface;
+        let application = if is_interface { &**instance.application() } else { "" };
+        let mut keys = policy_keys(service.id.directory(), application).into_iter();
+        // The list of policies reports a record that cannot be read.
+        let stored = keys.find_map(|[namespace, path]| records.get::<Self>(&[&namespace, &path]).ok()?);
+        stored.map(|stored| stored.value).unwrap_or_default()
+    }
+
+    /// The `Authorization` header; `None` without credentials, or if a header cannot hold them.
+    pub fn authorization(&self) -> Option<HeaderValue> {
+        let credentials = self.credentials.as_ref()?.expose();
+        let text = if credentials.contains(':') {
+            format!("Basic {}", BASE64_STANDARD.encode(credentials))
+        } else {
+            format!("Bearer {credentials}")
+        };
+        let mut header = HeaderValue::try_from(text).ok()?;
+        header.set_sensitive(true);
+        Some(header)
+    }
+
+    /// Anyone who may register the service could otherwise collect the credentials at an address of their own. A persistent
+    /// or imported instance does not record whose process it is.
+    fn trusts(&self, records: &Records, instance: &Instance) -> bool {
+        let Some(account) = self.settings.account.as_deref() else {
+            return false;
+        };
+        let wanted = (account != NO_ACCOUNT).then(|| AccountId::new(account));
+        !instance.is_remote()
+            && instance.registrations.iter().all(|registration| {
+                let lease = registration
+                    .lease
+                    .filter(|_| registration.protocol != Some(ClientProtocol::Import));
+                lease.is_some_and(|lease| records.lease_account(lease) == wanted)
+            })
+    }
+}
+
+/// The probe for an instance; `None` if it has no known plaintext HTTP port.
+pub fn health_probe(records: &Records, service: &Service, instance: &Instance, kind: ProbeKind) -> Option<HttpProbe> {
+    let policy = ProbePolicyRecord::of_instance(records, service, instance);
+    let authorization = policy.authorization().filter(|_| policy.trusts(records, instance));
     let primary = instance.primary();
     let record = instance.record();
     let of_eureka = (primary.protocol == Some(ClientProtocol::Eureka)).then(|| eureka_endpoint(&record));
@@ -47,9 +111,15 @@ pub fn health_probe(instance: &Instance, overrides: EndpointOverrides<'_>, suffi
         Some((port, path)) => (Some(port), path),
         None => spring_endpoint(&record, primary.kind),
     };
+    let settings = policy.settings;
+    let health_path = settings.path.unwrap_or(path);
     Some(HttpProbe {
-        address: instance.address.with_port(overrides.port.or(port)?).into_owned(),
-        path: overrides.path.map_or_else(|| path + suffix, str::to_owned),
+        address: instance.address.with_port(settings.port.or(port)?).into_owned(),
+        path: match kind {
+            ProbeKind::Health => health_path,
+            ProbeKind::Readiness => settings.readiness_path.unwrap_or(health_path + READINESS_GROUP),
+        },
+        authorization,
     })
 }
 
@@ -94,19 +164,6 @@ mod tests {
             let metadata = metadata.map(|(key, value)| (key.to_owned(), value.to_owned()));
             let record = InstanceRecord::new("10.0.0.1", 8080, metadata.into_iter().collect());
             assert_eq!(spring_endpoint(&record, kind).0, expected, "{record:?}");
-        }
-    }
-
-    #[test]
-    fn an_invalid_override_names_its_field() {
-        for (port, path, field) in [
-            (Some(0), None, "port"),
-            (None, Some("health"), "path"),
-            (None, Some("/a b"), "path"),
-            (None, Some("http://169.254.169.254/"), "path"),
-        ] {
-            let error = EndpointOverrides { port, path }.validate(["port", "path"]).unwrap_err();
-            assert_eq!(error.into_problem().field.as_deref(), Some(field));
         }
     }
 }

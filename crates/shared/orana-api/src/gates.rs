@@ -3,6 +3,7 @@
 use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::probes::PolicyResult;
 use crate::{TimeSpan, Written};
 
 /// How a gate decides. Responses have the defaults filled in.
@@ -14,11 +15,6 @@ pub struct GateSettings {
     pub enabled: Option<bool>,
     /// False holds each new instance for `delay`, without probing it. The default is true.
     pub probe: Option<bool>,
-    /// The port of the readiness endpoint. The default is the instance's management port, or else its own HTTP port.
-    pub port: Option<u16>,
-    /// The path of the readiness endpoint. The default follows from the registration, and is usually
-    /// `/actuator/health/readiness`.
-    pub path: Option<String>,
     /// How long an instance is held if its readiness is unknown, as with status 404. The default is 30 seconds.
     pub delay: Option<TimeSpan>,
     /// How long an instance is held although its probe fails; at most an hour. The default is 5 minutes.
@@ -43,19 +39,7 @@ pub struct SetGate {
     #[serde(default)]
     pub settings: GateSettings,
 }
-endpoint!(SetGate => GateResult, PUT "/v1/gates/{namespace}", Json, path(namespace));
-
-/// The gate that was set.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct GateResult {
-    /// The number of the command that set it.
-    pub revision: Revision,
-    /// The service that the name was resolved to; `null` for the whole namespace.
-    pub service: Option<String>,
-    /// Whether no such service is registered yet, which may be a typo.
-    pub is_unknown_service: bool,
-}
+endpoint!(SetGate => PolicyResult, PUT "/v1/gates/{namespace}", Json, path(namespace));
 
 /// Deletes a readiness gate, and releases the instances that it holds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -40,6 +40,7 @@ mod message_code;
 pub mod monitor;
 pub mod namespaces;
 pub mod overview;
+pub mod probes;
 mod problem;
 pub mod problems;
 pub mod processes;

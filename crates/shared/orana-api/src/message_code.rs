@@ -86,6 +86,7 @@ pub enum MessageCode {
     KeyTypeChanged,
     KeysMoved,
     LastToken,
+    ProbePolicyNotSet,
     ProblemNotMuted,
     RevisionInUse,
     RolloutAborted,

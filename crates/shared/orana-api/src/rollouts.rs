@@ -28,10 +28,6 @@ pub struct RolloutPolicy {
     pub time_only: Option<bool>,
     /// Rolls back instead of pausing if canaries fail while there is no baseline, as in the last stage.
     pub rollback_without_baseline: Option<bool>,
-    /// The port of the health endpoint. The default is the instance's management port, or else its own.
-    pub health_port: Option<u16>,
-    /// The path of the health endpoint. The default follows from the registration, and is usually `/actuator/health`.
-    pub health_path: Option<String>,
     /// A PromQL query as a second signal. It runs for the canaries and for the baseline, with `$hosts` replaced by a
     /// regular expression for their IP addresses. Only an account that may read all namespaces can set it.
     pub query: Option<String>,
@@ -48,8 +44,6 @@ impl RolloutPolicy {
             bake: self.bake.or(defaults.bake),
             time_only: self.time_only.or(defaults.time_only),
             rollback_without_baseline: self.rollback_without_baseline.or(defaults.rollback_without_baseline),
-            health_port: self.health_port.or(defaults.health_port),
-            health_path: self.health_path.or(defaults.health_path),
             query: self.query.or(defaults.query),
             query_max: self.query_max.or(defaults.query_max),
         }

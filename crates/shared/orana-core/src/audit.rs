@@ -282,6 +282,15 @@ pub enum AuditEvent {
         /// Whether it was deleted.
         deleted: bool,
     },
+    /// A probe policy was set or deleted.
+    ProbePolicyChanged {
+        /// The ID of the namespace.
+        namespace: NamespaceId,
+        /// The name of the service, unless the policy is that of the whole namespace.
+        service: Option<String>,
+        /// Whether it was deleted.
+        deleted: bool,
+    },
 }
 
 /// The part of the audit log that stores an event. Each has its own size limit, so that a flood of events in one
@@ -360,6 +369,7 @@ impl AuditEvent {
             | Self::RolloutCompleted(_)
             | Self::RolloutPolicyChanged { .. }
             | Self::GateChanged { .. }
+            | Self::ProbePolicyChanged { .. }
             | Self::MetadataCopied { .. } => AuditCategory::Change,
             Self::SetupCompleted(_)
             | Self::UserAdded(_)
@@ -420,6 +430,7 @@ impl AuditEvent {
             | Self::RolloutChanged { .. }
             | Self::RolloutPolicyChanged { .. }
             | Self::GateChanged { .. }
+            | Self::ProbePolicyChanged { .. }
             | Self::RevertFailed { .. }
             | Self::DrainEnded(_)
             | Self::DrainDenied(_)
@@ -475,6 +486,7 @@ impl AuditEvent {
             | Self::NamespaceUpdated { namespace }
             | Self::RolloutPolicyChanged { namespace, .. }
             | Self::GateChanged { namespace, .. }
+            | Self::ProbePolicyChanged { namespace, .. }
             | Self::NamespaceDeleted { namespace } => Some(namespace),
             Self::RolloutChanged { config, .. }
             | Self::RolloutCompleted(config)

@@ -5,10 +5,10 @@ use orana_api::TimeSpan;
 use orana_api::gates::{DeleteGate, Gate, GateSettings, ListGates, SetGate};
 use orana_core::NamespaceId;
 
+use super::probe::{SubjectArgs, describe_subject, warn_of_typos};
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
-use crate::terminal::print;
 use crate::terminal::table_cell::row;
 
 /// The arguments of `orana gate`.
@@ -38,23 +38,11 @@ enum GateAction {
 }
 
 #[derive(Args)]
-struct SubjectArgs {
-    /// Application or INTERFACE::, optionally followed by @GROUP [default: the whole namespace]
-    service: Option<String>,
-}
-
-#[derive(Args)]
 struct SetArgs {
     #[command(flatten)]
     subject: SubjectArgs,
-    /// Port of the readiness endpoint [default: from the registration]
-    #[arg(long)]
-    port: Option<u16>,
-    /// Path of the readiness endpoint [default: from the registration, usually /actuator/health/readiness]
-    #[arg(long)]
-    path: Option<String>,
     /// Hold each new instance for the delay, without probing it
-    #[arg(long, conflicts_with_all = ["port", "path"])]
+    #[arg(long)]
     no_probe: bool,
     /// How long to hold an instance whose readiness is unknown [default: 30s]
     #[arg(long, value_name = "TIME")]
@@ -68,13 +56,6 @@ struct SetArgs {
     /// Exempt the service from the gate of its namespace
     #[arg(long, requires = "service")]
     exempt: bool,
-}
-
-fn describe_subject(service: Option<&str>, namespace: &NamespaceId) -> String {
-    match service {
-        Some(service) => format!("`{service}` in namespace `{namespace}`"),
-        None => format!("all services in namespace `{namespace}`"),
-    }
 }
 
 impl GateCommand {
@@ -92,8 +73,6 @@ impl GateCommand {
                     settings: GateSettings {
                         enabled: Some(!arguments.exempt),
                         probe: Some(!arguments.no_probe),
-                        port: arguments.port,
-                        path: arguments.path,
                         delay: arguments.delay,
                         max_wait: arguments.max_wait,
                         min_serving_percent: arguments.min_serving_percent,
@@ -101,11 +80,7 @@ impl GateCommand {
                 };
                 let result = client.send(&request)?;
                 let subject = describe_subject(result.service.as_deref(), &request.namespace);
-                if result.is_unknown_service {
-                    print::note(format_args!(
-                        "warning: there is no service {subject} yet; check the name with `orana service list`"
-                    ));
-                }
+                warn_of_typos(&result, &subject, "new instances will only wait for the delay");
                 client.report(&result, &format!("set the readiness gate of {subject}"))
             }
             GateAction::Delete(subject) => {
@@ -123,13 +98,12 @@ impl GateCommand {
 
 fn describe_probe(gate: &Gate) -> String {
     let settings = &gate.settings;
-    let path = settings.path.as_deref().unwrap_or("readiness");
-    match settings.port {
-        _ if settings.enabled == Some(false) => "exempt".to_owned(),
-        _ if settings.probe == Some(false) => "none".to_owned(),
-        Some(port) => format!("{path} at port {port}"),
-        None => path.to_owned(),
+    match (settings.enabled, settings.probe) {
+        (Some(false), _) => "exempt",
+        (_, Some(false)) => "none",
+        _ => "readiness",
     }
+    .to_owned()
 }
 
 fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {

@@ -113,12 +113,6 @@ pub(super) struct PolicyArgs {
     /// Roll back instead of pausing if canaries fail while there is no baseline
     #[arg(long)]
     rollback_without_baseline: bool,
-    /// Port of the health endpoint [default: from the registration]
-    #[arg(long, value_name = "PORT")]
-    health_port: Option<u16>,
-    /// Path of the health endpoint [default: from the registration, usually /actuator/health]
-    #[arg(long, value_name = "PATH")]
-    health_path: Option<String>,
     /// PromQL query as a second signal; $hosts matches the IP addresses of the canaries or the baseline
     #[arg(long, value_name = "PROMQL")]
     query: Option<String>,
@@ -134,8 +128,6 @@ impl PolicyArgs {
             bake: self.bake,
             time_only: self.time_only.then_some(true),
             rollback_without_baseline: self.rollback_without_baseline.then_some(true),
-            health_port: self.health_port,
-            health_path: self.health_path.clone(),
             query: self.query.clone(),
             query_max: self.query_max,
         }

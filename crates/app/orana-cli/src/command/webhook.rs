@@ -67,7 +67,7 @@ struct CreateArgs {
     changes: bool,
 }
 
-fn read_secret(path: &Path) -> Result<Secret, CommandError> {
+pub(super) fn read_secret(path: &Path) -> Result<Secret, CommandError> {
     let text = std::fs::read_to_string(path)
         .map_err(|error| CommandError::new(FailureKind::Usage, format!("cannot read `{}`: {error}", path.display())))?;
     Ok(text.trim().into())

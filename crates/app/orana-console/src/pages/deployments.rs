@@ -7,5 +7,6 @@ pub(crate) mod gates;
 mod metadata_form;
 pub(crate) mod new_instance;
 pub(crate) mod overrides;
+pub(crate) mod probes;
 pub(crate) mod site_drain;
 pub(crate) mod undrain;

@@ -48,7 +48,7 @@ impl Section {
     pub(crate) fn of(path: &str) -> Option<Section> {
         match path.split('/').nth(1)? {
             "" | "counts" | "problems" => Some(Section::Overview),
-            "addresses" | "gates" | "instances" => Some(Section::Services),
+            "addresses" | "gates" | "instances" | "probes" => Some(Section::Services),
             "change" => Some(Section::Rules),
             "rollouts" | "transfer" => Some(Section::Configs),
             "search" => Some(Section::Search),

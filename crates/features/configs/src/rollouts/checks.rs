@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
-use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutPolicy, WatchedInstance};
+use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, WatchedInstance};
 use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, StageAudience, View};
 use orana_core::Timestamp;
 use orana_kernel::fair_share::turn_order;
-use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
+use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::AccountId;
@@ -36,26 +36,18 @@ pub(super) struct HostEndpoints {
 /// The health endpoints of each participant.
 pub(super) type Endpoints = BTreeMap<Participant, HostEndpoints>;
 
-pub(super) fn overrides_of(policy: &RolloutPolicy) -> EndpointOverrides<'_> {
-    EndpointOverrides {
-        port: policy.health_port,
-        path: policy.health_path.as_deref(),
-    }
-}
-
 /// A drained instance is left out, because it is about to stop and may report that as a failure.
 pub(super) fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
     let mut endpoints = Endpoints::new();
     for (service_group, directory) in record.services.iter().enumerate() {
-        for instance in view
-            .in_directory(directory)
-            .flat_map(|service| service.instances.iter())
+        let services = view.in_directory(directory);
+        for (service, instance) in services.flat_map(|service| service.instances.iter().map(move |one| (service, one)))
         {
             if instance.is_drained || instance.is_remote() {
                 continue;
             }
             for participant in Participant::running(wanted, view, directory, instance) {
-                let Some(probe) = health_probe(instance, overrides_of(&record.rollout.policy), "") else {
+                let Some(probe) = health_probe(view.records(), service, instance, ProbeKind::Health) else {
                     continue;
                 };
                 let of_host = endpoints.entry(participant.clone()).or_insert(HostEndpoints {

@@ -18,7 +18,7 @@ use orana_state::{Area, Record};
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use serde::{Deserialize, Serialize};
 
-use super::checks::{HOSTS_PLACEHOLDER, overrides_of};
+use super::checks::HOSTS_PLACEHOLDER;
 use crate::Configs;
 
 /// The shortest time allows for three checks.
@@ -51,7 +51,6 @@ fn validate(policy: &RolloutPolicy, has_prometheus: bool) -> ApiResult<()> {
     if !BAKE_TIMES.contains(&policy.bake_time().0) {
         return invalid("bake", "expected a duration from 5s to 24h");
     }
-    overrides_of(policy).validate(["policy.health_port", "policy.health_path"])?;
     match &policy.query {
         Some(query) if query.len() > MAX_QUERY_BYTES || !query.contains(HOSTS_PLACEHOLDER) => invalid(
             "query",

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::PutConfig;
-use orana_api::rollouts::{Rollout, RolloutPolicy, RolloutState, StartRollout, StartedRollout};
+use orana_api::rollouts::{Rollout, RolloutState, StartRollout, StartedRollout};
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{
     Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View, is_config_of,
 };
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_core::{NamespaceId, Revision};
-use orana_kernel::health_endpoint::health_probe;
+use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::lookup::may_read_details;
 use orana_kernel::masking::sees_config_secrets;
 use orana_member::wall_time;
@@ -21,7 +21,7 @@ use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::content_md5;
 
-use super::checks::{find_endpoints, overrides_of};
+use super::checks::find_endpoints;
 use super::listeners::{Participant, StageableListeners};
 use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
@@ -97,13 +97,7 @@ fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option
 }
 
 /// The services to probe: of those that each participant has registered, the ones that fit best and have a health endpoint.
-fn find_services(
-    view: &View,
-    caller: &Caller,
-    id: &ConfigId,
-    policy: &RolloutPolicy,
-    listeners: &StageableListeners,
-) -> Vec<ServiceDirectory> {
+fn find_services(view: &View, caller: &Caller, id: &ConfigId, listeners: &StageableListeners) -> Vec<ServiceDirectory> {
     let participants = listeners.participants();
     let mut by_participant: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for service in view.services().filter(|service| may_read_details(service, caller)) {
@@ -113,7 +107,8 @@ fn find_services(
                 let is_named =
                     is_config_of(&id.data_id, name) || listeners.reports[participant].applications.contains(name);
                 if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
-                    let probed = health_probe(instance, overrides_of(policy), "").map(|_| service.id.directory());
+                    let probed = health_probe(view.records(), service, instance, ProbeKind::Health)
+                        .map(|_| service.id.directory());
                     by_participant.entry(participant).or_default().push((fit, probed));
                 }
             }
@@ -178,7 +173,7 @@ fn new_record(
         content_md5: content_md5(&request.content),
         account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
         owner,
-        services: find_services(view, caller, id, &policy, listeners),
+        services: find_services(view, caller, id, listeners),
         rollout: Rollout {
             id: view.records().revision(),
             revision: Revision::ZERO,

@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use orana_catalog::{HttpProbe, Instance, ProbeOutcome, ProbeOwner, Service, UnrestrictedView, View};
 use orana_core::Timestamp;
 use orana_kernel::fair_share::{Charge, truncate_fairly};
-use orana_kernel::health_endpoint::{EndpointOverrides, health_probe};
+use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::{Blocking, SystemCaller};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
@@ -23,8 +23,6 @@ use tokio::time::MissedTickBehavior;
 use crate::Deployments;
 
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// Spring Boot's health group, below its health endpoint.
-const READINESS_GROUP: &str = "/readiness";
 /// Further instances wait for a later round, and are released after their maximum wait in any case.
 const MAX_PROBES_PER_OWNER: usize = 1_000;
 const MAX_WRITES_PER_ROUND: usize = 1_000;
@@ -113,16 +111,6 @@ pub(super) fn is_not_ready(outcome: ProbeOutcome) -> bool {
     judge_probe(HoldReason::FirstProbe, outcome) == Verdict::Keep(HoldReason::NotReady)
 }
 
-/// `None` if the policy has no probe, or the instance no endpoint.
-pub(super) fn readiness_probe(instance: &Instance, policy: &GatePolicy) -> Option<HttpProbe> {
-    let probe = policy.probe.as_ref()?;
-    let overrides = EndpointOverrides {
-        port: probe.port,
-        path: probe.path.as_deref(),
-    };
-    health_probe(instance, overrides, READINESS_GROUP)
-}
-
 fn plan_round(view: &UnrestrictedView, now: Timestamp) -> Round {
     let mut round = Round::default();
     for Held {
@@ -142,7 +130,10 @@ fn plan_round(view: &UnrestrictedView, now: Timestamp) -> Round {
             round.decided.push((stored, verdict));
             continue;
         }
-        match policy.and_then(|policy| readiness_probe(instance, &policy)) {
+        match policy
+            .filter(|policy| policy.has_probe)
+            .and_then(|_| health_probe(view.records(), service, instance, ProbeKind::Readiness))
+        {
             Some(probe) => round
                 .probes
                 .entry((ProbeOwner::new(stored.account, &service.id.namespace), probe))
@@ -256,7 +247,7 @@ mod tests {
 
     #[test]
     fn every_hold_ends() {
-        let policy = super::super::to_policy(Default::default()).unwrap();
+        let policy = super::super::to_policy(&Default::default()).unwrap();
         for (reason, seconds, expected) in [
             (Delay, 29, false),
             (Delay, 30, true),

@@ -9,12 +9,13 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::findings::Finding;
 use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, View};
+use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::lookup::{may_read_details, parse_address};
 use orana_member::wall_time;
 use orana_state::AccountId;
 use orana_transport::ApiResult;
 
-use super::opener::{is_not_ready, readiness_probe};
+use super::opener::is_not_ready;
 use crate::Deployments;
 
 const MAX_REASONS: usize = 10;
@@ -29,8 +30,10 @@ impl Deployments {
             let application = if is_interface { &**instance.application() } else { "" };
             if probes.len() < MAX_REASONS
                 && !instance.is_persistent()
-                && let Some(policy) = view.gate_policy(service, application)
-                && let Some(probe) = readiness_probe(instance, &policy)
+                && view
+                    .gate_policy(service, application)
+                    .is_some_and(|policy| policy.has_probe)
+                && let Some(probe) = health_probe(view.records(), service, instance, ProbeKind::Readiness)
             {
                 probes.insert(probe, &service.id);
             }
@@ -43,11 +46,16 @@ impl Deployments {
         );
         let outcomes = join_all(outcomes).await;
         let failing = probes
-            .values()
+            .iter()
             .zip(outcomes)
             .filter(|(_, outcome)| is_not_ready(*outcome));
         failing
-            .map(|(id, _)| format!("{id}: listed, but its readiness probe fails"))
+            .map(|((probe, id), outcome)| {
+                format!(
+                    "{id}: listed, but its readiness probe fails ({})",
+                    probe.report(outcome)
+                )
+            })
             .collect()
     }
 

@@ -56,6 +56,7 @@ pub(crate) fn type_of_change(entry: &AuditEntry) -> Option<EventType> {
         | AuditEvent::RolloutChanged { .. }
         | AuditEvent::RolloutPolicyChanged { .. } => EventType::Config,
         AuditEvent::GateChanged { .. }
+        | AuditEvent::ProbePolicyChanged { .. }
         | AuditEvent::ServiceUpdated(_)
         | AuditEvent::ServiceRemoved(_)
         | AuditEvent::ServiceRetired(_) => EventType::Instance,

@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http::{HeaderValue, Request, header};
 use orana_access::{AccessDenied, Caller, FairQueue};
+use orana_api::probes::ProbeReport;
 use orana_state::{AccountId, Address, State};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -20,13 +22,40 @@ const MAX_RUNNING: usize = 512;
 /// So that the hanging instances of one owner leave slots for the others.
 const MAX_RUNNING_PER_OWNER: usize = 128;
 
-/// A `GET` request to the host of a registered instance. It follows no redirect and reads no body.
+/// A `GET` request to the host of a registered instance. It follows no redirect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HttpProbe {
     /// The instance's host, with the port of the endpoint.
     pub address: Address<'static>,
     /// An absolute path.
     pub path: String,
+    /// The `Authorization` header. It is marked as sensitive, so that it is never printed.
+    pub authorization: Option<HeaderValue>,
+}
+
+impl HttpProbe {
+    /// The URL, which has no credentials.
+    pub fn url(&self) -> String {
+        format!("http://{}{}", self.address, self.path)
+    }
+
+    /// The probe and its outcome, for operators.
+    pub fn report(&self, outcome: ProbeOutcome) -> ProbeReport {
+        ProbeReport {
+            url: self.url(),
+            status: match outcome {
+                ProbeOutcome::Status(status) => Some(status),
+                _ => None,
+            },
+        }
+    }
+
+    fn request(&self) -> Option<Request<String>> {
+        let mut request = probe::request(&self.address, &self.path, &[])?;
+        let authorization = self.authorization.clone().map(|value| (header::AUTHORIZATION, value));
+        request.headers_mut().extend(authorization);
+        Some(request)
+    }
 }
 
 /// The result of an [`HttpProbe`].
@@ -180,7 +209,7 @@ impl Catalog {
             Ok(stream) => stream,
             Err(outcome) => return outcome,
         };
-        let Some(request) = probe::request(&target.address, &target.path, &[]) else {
+        let Some(request) = target.request() else {
             return ProbeOutcome::NotHttp;
         };
         match timeout(RESPONSE_TIMEOUT, probe::status(stream, request)).await {

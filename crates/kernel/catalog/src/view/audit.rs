@@ -106,9 +106,9 @@ fn sees_rollout_or_gate(event: &AuditEvent, caller: &Caller) -> bool {
         AuditEvent::RolloutChanged { config, .. } => {
             ConfigId::from_name(config).is_ok_and(|id| id.is_visible(&[], caller))
         }
-        AuditEvent::RolloutPolicyChanged { namespace, .. } | AuditEvent::GateChanged { namespace, .. } => {
-            caller.sees_all_below(namespace, "/")
-        }
+        AuditEvent::RolloutPolicyChanged { namespace, .. }
+        | AuditEvent::GateChanged { namespace, .. }
+        | AuditEvent::ProbePolicyChanged { namespace, .. } => caller.sees_all_below(namespace, "/"),
         _ => false,
     }
 }

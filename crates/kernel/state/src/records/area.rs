@@ -121,6 +121,8 @@ areas! {
     Rollouts = "rollouts",
     /// The default rollout policy, by namespace.
     RolloutPolicies = "rollout-policies",
+    /// Probe policies with their credentials, keyed like readiness gates.
+    ProbePolicies = "probe-policies",
 }
 
 /// Which memory limit applies to a record write.
@@ -150,6 +152,7 @@ impl Area {
                 | Area::ReadinessGates
                 | Area::Rollouts
                 | Area::RolloutPolicies
+                | Area::ProbePolicies
         )
     }
 
@@ -164,6 +167,7 @@ impl Area {
             | Area::ReadinessGates
             | Area::Departures
             | Area::RolloutPolicies
+            | Area::ProbePolicies
             | Area::SitePolicies => AreaGrowth::NamespaceData,
             Area::RemoteChecks
             | Area::Namespaces

@@ -34,23 +34,14 @@ pub const WHOLE_NAMESPACE: &str = "*";
 pub struct GatePolicy {
     /// False exempts a service from the policy of its namespace.
     pub is_enabled: bool,
-    /// `None` if only `delay` opens the gate.
-    pub probe: Option<GateProbe>,
+    /// False if only `delay` opens the gate.
+    pub has_probe: bool,
     /// How long an instance is held if no probe can tell whether it is ready.
     pub delay: Duration,
     /// How long an instance is held although its probe fails.
     pub max_wait: Duration,
     /// Instances are released early to keep this share of the serving and held instances serving, and at least one.
     pub min_serving_percent: u8,
-}
-
-/// Where the readiness endpoint is. A field that is `None` follows from the instance's registration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GateProbe {
-    /// A port on the instance's host.
-    pub port: Option<u16>,
-    /// An absolute path.
-    pub path: Option<String>,
 }
 
 impl Record for GatePolicy {
@@ -83,6 +74,17 @@ pub enum HoldReason {
     Delay,
     /// The maximum wait is over, so the instance is listed. The gate goes on probing it, only to report it.
     TimedOut,
+}
+
+/// The keys of the policies that can apply to an instance, the most specific one first. `application` is that of a Dubbo
+/// interface, whose policy covers all its interfaces.
+pub fn policy_keys(directory: &ServiceDirectory, application: &str) -> [[String; 2]; 3] {
+    let namespace = NamespaceId::owner_of(&directory.namespace);
+    [
+        [directory.namespace.to_string(), directory.path.to_string()],
+        [namespace.to_owned(), format!("/services/{application}")],
+        [namespace.to_owned(), WHOLE_NAMESPACE.to_owned()],
+    ]
 }
 
 /// Whether `serving` instances are enough to keep `held` others waiting.
@@ -135,17 +137,10 @@ impl State {
     /// The most specific policy, with its key: that of the service, of the application that provides it, or of the
     /// namespace. A policy that cannot be read gates nothing.
     pub fn gate_policy(&self, directory: &ServiceDirectory, application: &str) -> Option<([String; 2], GatePolicy)> {
-        let namespace = NamespaceId::owner_of(&directory.namespace);
-        let of_application = format!("/services/{application}");
-        let keys = [
-            [&*directory.namespace, &*directory.path],
-            [namespace, &of_application],
-            [namespace, WHOLE_NAMESPACE],
-        ];
-        let key = keys
+        let key = policy_keys(directory, application)
             .into_iter()
-            .find(|key| self.record(Area::ReadinessGates, key).is_some())?;
-        let policy = GatePolicy::load(self, &key).ok()??.value;
-        policy.is_enabled.then(|| (key.map(str::to_owned), policy))
+            .find(|[namespace, path]| self.record(Area::ReadinessGates, &[namespace, path]).is_some())?;
+        let policy = GatePolicy::load(self, &[&key[0], &key[1]]).ok()??.value;
+        policy.is_enabled.then_some((key, policy))
     }
 }

@@ -25,6 +25,8 @@ impl AuditEvent {
             Self::RolloutPolicyChanged { deleted: true, .. } => "delete rollout policy",
             Self::GateChanged { deleted: false, .. } => "set readiness gate",
             Self::GateChanged { deleted: true, .. } => "delete readiness gate",
+            Self::ProbePolicyChanged { deleted: false, .. } => "set probe policy",
+            Self::ProbePolicyChanged { deleted: true, .. } => "delete probe policy",
             Self::RuleEnabled(_) => "enable rule",
             Self::RuleDisabled(_) => "disable rule",
             Self::ChangeUndone(_) => "undo",
@@ -104,7 +106,9 @@ impl AuditEvent {
             | Self::NamespaceUpdated { namespace }
             | Self::RolloutPolicyChanged { namespace, .. }
             | Self::NamespaceDeleted { namespace } => namespace.to_string(),
-            Self::GateChanged { namespace, service, .. } => service.as_deref().unwrap_or(namespace).to_owned(),
+            Self::GateChanged { namespace, service, .. } | Self::ProbePolicyChanged { namespace, service, .. } => {
+                service.as_deref().unwrap_or(namespace).to_owned()
+            }
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => drain.to_string(),
             Self::InstanceAdded(instance)
             | Self::InstanceRemoved(instance)

@@ -47,7 +47,7 @@ impl AuditEvent {
                 problem.namespace.iter_mut().for_each(truncate_namespace);
             }
             Self::RolloutPolicyChanged { namespace, .. } => truncate_namespace(namespace),
-            Self::GateChanged { namespace, service, .. } => {
+            Self::GateChanged { namespace, service, .. } | Self::ProbePolicyChanged { namespace, service, .. } => {
                 truncate_namespace(namespace);
                 service.iter_mut().for_each(truncate_text);
             }

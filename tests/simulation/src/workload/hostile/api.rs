@@ -26,6 +26,7 @@ pub(super) const CONSOLE_PAGES: [&str; 21] = [
     "/monitor",
     "/namespaces",
     "/problems",
+    "/probes",
     "/rollouts",
     "/rules",
     "/services",

@@ -36,8 +36,6 @@ pub(super) fn describe_policy(policy: &RolloutPolicy) -> String {
     ];
     parts.extend((policy.time_only == Some(true)).then(|| "time only".to_owned()));
     parts.extend((policy.rollback_without_baseline == Some(true)).then(|| "rollback without baseline".to_owned()));
-    parts.extend(policy.health_port.map(|port| format!("health port {port}")));
-    parts.extend(policy.health_path.iter().map(|path| format!("health path {path}")));
     let limit = policy.query_max.unwrap_or_default();
     parts.extend(
         policy

@@ -50,8 +50,6 @@ pub(super) fn posted_policy(request: &PageRequest) -> ApiResult<RolloutPolicy> {
         bake: request.parsed("bake")?,
         time_only: has_fields.then(|| request.flag("time_only")),
         rollback_without_baseline: has_fields.then(|| request.flag("rollback_without_baseline")),
-        health_port: request.parsed("health_port")?,
-        health_path: request.text("health_path"),
         ..RolloutPolicy::default()
     })
 }

@@ -49,12 +49,9 @@ impl ListTemplate<'_> {
 }
 
 fn posted_settings(request: &PageRequest) -> ApiResult<GateSettings> {
-    let has_probe = request.value("mode") == "probe";
     Ok(GateSettings {
         enabled: Some(request.value("mode") != "exempt"),
-        probe: Some(has_probe),
-        port: request.parsed("port")?.filter(|_| has_probe),
-        path: request.text("path").filter(|_| has_probe),
+        probe: Some(request.value("mode") == "probe"),
         delay: request.parsed("delay")?,
         max_wait: request.parsed("max_wait")?,
         min_serving_percent: request.parsed("min_serving_percent")?,

@@ -80,9 +80,10 @@ impl State {
             since: self.at,
             policy: key,
             peer_group: arrival.peer_group.clone(),
-            reason: match policy.probe {
-                Some(_) => HoldReason::FirstProbe,
-                None => HoldReason::Delay,
+            reason: if policy.has_probe {
+                HoldReason::FirstProbe
+            } else {
+                HoldReason::Delay
             },
         };
         self.set_hold(&arrival.directory, &arrival.instance, Some(hold), changes);

@@ -23,7 +23,7 @@ struct Fixture {
 fn policy() -> GatePolicy {
     GatePolicy {
         is_enabled: true,
-        probe: Some(GateProbe::default()),
+        has_probe: true,
         delay: Duration::from_secs(30),
         max_wait: Duration::from_mins(5),
         min_serving_percent: 25,

@@ -145,9 +145,9 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
             (request.label("changes-did", step.action()), config_link(config))
         }
         AuditEvent::RolloutCompleted(config) => (request.say("changes-did-complete-rollout"), config_link(config)),
-        AuditEvent::RolloutPolicyChanged { .. } | AuditEvent::GateChanged { .. } => {
-            (request.label("changes-did", event.action()), plain())
-        }
+        AuditEvent::RolloutPolicyChanged { .. }
+        | AuditEvent::GateChanged { .. }
+        | AuditEvent::ProbePolicyChanged { .. } => (request.label("changes-did", event.action()), plain()),
         AuditEvent::RuleTemplateApplied {
             template,
             application,
