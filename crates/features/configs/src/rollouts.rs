@@ -3,6 +3,8 @@
 //! ```text
 //!  start.rs ─▶ record.rs ◀─ controller.rs, at the leader: checks.rs ─▶ decision.rs ─▶ transition.rs, with stages.rs
 //!                                                            an operator's action ──┘
+//!
+//!  checks.rs reads counters with request_counts.rs, and decision.rs compares them with error_ratio.rs.
 //! ```
 //!
 //! All evidence is in the replicated record, so a new leader continues where the previous one stopped.
@@ -10,9 +12,11 @@
 mod checks;
 mod controller;
 mod decision;
+mod error_ratio;
 mod listeners;
 mod policy;
 mod record;
+mod request_counts;
 mod stages;
 mod start;
 mod transition;

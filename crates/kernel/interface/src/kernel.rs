@@ -221,6 +221,18 @@ impl Kernel {
         self.catalog.probe(owner, target).await
     }
 
+    /// Reads the metrics of an instance within the outbound policy and the owner's share of scrapes.
+    ///
+    /// # Errors
+    /// As [`Catalog::scrape`].
+    pub async fn scrape(
+        &self,
+        owner: ProbeOwner,
+        target: &HttpProbe,
+    ) -> Result<impl AsRef<[u8]> + Send + use<>, ProbeOutcome> {
+        self.catalog.scrape(owner, target).await
+    }
+
     /// The address for a test call to a provider, within the outbound policy.
     ///
     /// # Errors

@@ -1,6 +1,7 @@
 //! Staged rollouts: a config change that reaches one instance, then a percentage, then all, and is rolled back if the
-//! instances that have it fail their health checks.
+//! instances that have it fail their requests or their health checks.
 
+use std::ops::{Add, Sub};
 use std::time::Duration;
 
 use orana_core::{NamespaceId, Revision, Timestamp};
@@ -8,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
 use crate::configs::ConfigName;
+use crate::probes::ProbeReport;
 use crate::{Message, TimeSpan, Written};
 
 /// The default of [`RolloutPolicy::percent`].
@@ -115,6 +117,10 @@ pub struct Rollout {
     pub stage: usize,
     /// The instances whose health is checked: all of them, or a sample of at least 50 that covers every service.
     pub instances: Vec<WatchedInstance>,
+    /// The evidence that the rollout has had so far.
+    pub judged_by: Evidence,
+    /// The requests that canaries have served with the new content, in all stages.
+    pub canary_requests: RequestCounts,
     /// The results of the Prometheus query for the canaries, the oldest one first.
     pub canary_query: Vec<CheckSpan>,
     /// The same for the baseline.
@@ -122,6 +128,83 @@ pub struct Rollout {
     /// The first 20 keys that the change adds. After a rollback, Spring's `@ConfigurationProperties` beans keep their
     /// values until the application restarts.
     pub added_keys: Vec<String>,
+}
+
+/// What a rollout judges its canaries by. A Prometheus query and a client's rejection count as health.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum Evidence {
+    /// Both their error ratio and their health.
+    ErrorsAndHealth,
+    /// Their error ratio; they have no health endpoint.
+    Errors,
+    /// Their health; they expose request counts, but have served too few requests to compare.
+    HealthWithoutTraffic,
+    /// Their health; they expose no request counts.
+    Health,
+    /// Nothing can be checked.
+    Nothing,
+}
+display_as_name!(Evidence);
+
+/// A number of requests, without those to the health and metrics endpoints.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct RequestCounts {
+    /// All requests.
+    pub requests: u64,
+    /// Those that ended with a 5xx status, or with an exception in a Dubbo provider.
+    pub errors: u64,
+}
+
+impl RequestCounts {
+    /// The share of the errors, from 0 to 1.
+    pub fn ratio(self) -> f64 {
+        (self.errors as f64 / self.requests.max(1) as f64).min(1.0)
+    }
+}
+
+/// Saturates, because an instance can report any number.
+impl Add for RequestCounts {
+    type Output = RequestCounts;
+
+    fn add(self, other: RequestCounts) -> RequestCounts {
+        RequestCounts {
+            requests: self.requests.saturating_add(other.requests),
+            errors: self.errors.saturating_add(other.errors),
+        }
+    }
+}
+
+/// Saturates at zero.
+impl Sub for RequestCounts {
+    type Output = RequestCounts;
+
+    fn sub(self, other: RequestCounts) -> RequestCounts {
+        RequestCounts {
+            requests: self.requests.saturating_sub(other.requests),
+            errors: self.errors.saturating_sub(other.errors),
+        }
+    }
+}
+
+/// The request counts of an instance, which are read every four seconds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct WatchedRequests {
+    /// Where they are read.
+    pub url: String,
+    /// The instance's own counters, which start again with its process.
+    pub counters: RequestCounts,
+    /// The latest requests with the previous content: those of the previous stage, or since the process started.
+    pub before: RequestCounts,
+    /// The requests in the current stage, or in the last one of a rollout that has ended.
+    pub during: RequestCounts,
+    /// The two intervals of `during` with the most errors. A short burst is not held against a canary.
+    pub bursts: Vec<RequestCounts>,
+    /// The latest interval; `null` if the counters could not be read.
+    pub latest: Option<RequestCounts>,
 }
 
 /// One stage of a rollout.
@@ -135,7 +218,7 @@ pub struct RolloutStage {
 }
 
 /// The processes of one account that listen to the config from one IP address. An address gets only one version.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct WatchedInstance {
     /// The IP address that they report.
@@ -153,6 +236,12 @@ pub struct WatchedInstance {
     pub was_healthy: bool,
     /// Its latest 12 results that differ from the previous one, the oldest one first.
     pub checks: Vec<CheckSpan>,
+    /// Its latest probe; `null` if it has no health endpoint.
+    pub probe: Option<ProbeReport>,
+    /// `null` if it exposes no request counts.
+    pub requests: Option<WatchedRequests>,
+    /// When the server last asked for them, in milliseconds since the Unix epoch.
+    pub scraped_at: Option<Timestamp>,
 }
 
 /// A run of checks with the same result. It ends when the next one starts.
@@ -172,6 +261,8 @@ pub struct CheckSpan {
 pub enum CheckResult {
     /// The health endpoint returned a 2xx status, or the query is within its limit.
     Passed,
+    /// The instance has no usable health endpoint, but reports its request counts.
+    Counted,
     /// The health endpoint returned a 5xx status, or the query is above its limit.
     Failed,
     /// The health endpoint accepted the connection but did not respond. This counts as a failure.
@@ -194,6 +285,11 @@ pub enum CheckResult {
 display_as_name!(CheckResult);
 
 impl CheckResult {
+    /// Whether the instance has responded to the check, and has reported no failure.
+    pub fn is_passing(self) -> bool {
+        matches!(self, CheckResult::Passed | CheckResult::Counted)
+    }
+
     /// Whether the check shows that the instance does not work.
     pub fn is_failure(self) -> bool {
         matches!(
@@ -226,7 +322,8 @@ impl Rollout {
     }
 }
 
-/// Starts a staged rollout. If no listener can be staged, the content is published at once.
+/// Starts a staged rollout. If no listener can be staged, the content is published at once. If none can be checked, the
+/// request fails, unless the policy has `time_only` or a query.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -254,7 +351,7 @@ pub struct StartRollout {
     /// Accepts a Dubbo rule even if it is invalid.
     #[serde(default)]
     pub force: bool,
-    /// Only shows the stages and the warnings. It sends no probes.
+    /// Only probes the instances, and shows the stages and the warnings.
     #[serde(default)]
     pub dry_run: bool,
     /// For the audit log.

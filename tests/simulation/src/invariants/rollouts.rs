@@ -1,4 +1,4 @@
-//! A version that fails health checks reaches one pod, and no pod keeps it. A good version is never rolled back, and a pod
+//! A version that fails requests reaches one pod, and no pod keeps it. A good version is never rolled back, and a pod
 //! that has it keeps it while it reconnects. Without faults, a rollout needs no operator.
 
 use super::{Invariant, Violation};

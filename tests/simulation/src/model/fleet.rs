@@ -39,7 +39,7 @@ pub(crate) struct Pod {
 
 /// One version of the config.
 pub(crate) struct ConfigChange {
-    /// Whether it makes the health endpoint fail.
+    /// Whether it makes all requests fail.
     pub(crate) is_bad: bool,
     pub(crate) sent: Time,
     /// Whether a request that wrote it has an unknown outcome, so that it may be ordered after later ones.

@@ -1,6 +1,7 @@
 //! The workload of a rollout world: pods that start slowly behind a readiness gate, and an operator who rolls out good and
 //! bad versions of their config.
 
+use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -109,14 +110,38 @@ fn start_pod(site: &Site, start_time: Duration) -> Process {
 
 async fn run_pod(index: usize, registration: Registration, (naming, config): (impl Registrar, impl ConfigListener)) {
     let port = TcpListener::bind(registration.authority()).await.expect("a free port");
+    let counters = Cell::default();
     tokio::join!(
-        serve_actuator(index, port),
+        serve_requests(index, &counters),
+        serve_actuator(index, port, &counters),
         Box::pin(stay_registered(index, registration, naming)),
         Box::pin(follow_config(index, config)),
     );
 }
 
-async fn serve_actuator(index: usize, port: TcpListener) {
+/// Ten requests a second, of which one in fifty fails anyway.
+async fn serve_requests(index: usize, counters: &Cell<Counters>) {
+    loop {
+        sleep(Duration::from_millis(500)).await;
+        let is_broken = with_fleet(|fleet| {
+            fleet.has_outage || fleet.pods[index].version().is_some_and(|version| fleet.is_bad(version))
+        });
+        let failed = if is_broken { 5 } else { u64::from(one_in(10)) };
+        counters.update(|old| Counters {
+            succeeded: old.succeeded + 5 - failed,
+            failed: old.failed + failed,
+        });
+    }
+}
+
+/// The requests of a pod since it started.
+#[derive(Clone, Copy, Default)]
+struct Counters {
+    succeeded: u64,
+    failed: u64,
+}
+
+async fn serve_actuator(index: usize, port: TcpListener, counters: &Cell<Counters>) {
     loop {
         let Ok((mut client, _)) = port.accept().await else {
             continue;
@@ -133,17 +158,24 @@ async fn serve_actuator(index: usize, port: TcpListener) {
             if request.starts_with(b"GET /actuator/health/readiness ") {
                 now() >= pod.ready
             } else {
-                !fleet.has_outage && !pod.version().is_some_and(|version| fleet.is_bad(version))
+                // Every second bad version fails only the requests.
+                let fails_health = |version: Version| fleet.is_bad(version) && !version.is_multiple_of(4);
+                !fleet.has_outage && !pod.version().is_some_and(fails_health)
             }
         });
-        let status = if is_passing {
-            "200 OK"
+        let (status, body) = if request.starts_with(b"GET /actuator/prometheus ") {
+            let line = |status, count| format!("http_server_requests_seconds_count{{status=\"{status}\"}} {count}\n");
+            (
+                "200 OK",
+                line(200, counters.get().succeeded) + &line(500, counters.get().failed),
+            )
+        } else if is_passing {
+            ("200 OK", String::new())
         } else {
-            "503 Service Unavailable"
+            ("503 Service Unavailable", String::new())
         };
-        let _ = client
-            .write_all(format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n").as_bytes())
-            .await;
+        let response = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+        let _ = client.write_all(response.as_bytes()).await;
     }
 }
 

@@ -71,14 +71,24 @@ rollouts-failed-at = failed from { $time }
 rollouts-check-passed = Healthy
 rollouts-check-failed = Failed
 rollouts-check-timed-out = Failed: no response
-rollouts-check-inconclusive = Not checked: no usable answer, such as 404 or 401
+rollouts-check-inconclusive = Not checked: no usable answer
 rollouts-check-no-endpoint = Not checked: no registered HTTP port
 rollouts-check-not-allowed = Not checked: outside the allowed networks
 rollouts-check-unreachable = Not checked: cannot connect
 rollouts-check-rejected = Rejected the content
 rollouts-check-not-delivered = Has not fetched the new content
 rollouts-check-gone = Gone
-rollouts-method = Orana checks up to 50 instances every 2 seconds. It rolls back if a healthy canary fails three checks in a row while the baseline passes, and pauses if both fail.
+rollouts-check-counted = No health endpoint; requests are counted
+rollouts-method = Orana checks the health of up to 50 instances every 2 seconds, and reads their request counts every 4 seconds. It rolls back if the canaries fail clearly more requests than the baseline, or fail three checks in a row while the baseline passes. It pauses if both fail.
+rollouts-errors = Failed requests
+rollouts-judged-by-errors-and-health = Judged by errors and health, over { $count } canary requests.
+rollouts-judged-by-errors = Judged by errors only, over { $count } canary requests.
+rollouts-judged-by-health-without-traffic = Judged by health only: { $count ->
+        [0] no request was seen
+       *[other] too few requests were seen
+    }.
+rollouts-judged-by-health = Judged by health only, because the canaries expose no request counts.
+rollouts-judged-by-nothing = Judged by nothing: no canary could be checked.
 
 gates = Readiness gates
 gates-subtitle = A gate keeps a new process out of all instance lists until it is ready.
@@ -138,6 +148,7 @@ message-rollout-in-progress = A rollout of <code>{ $data_id }</code> is in progr
 message-rollout-listeners-unknown = No listener is known, but a member is not responding or its clients are reconnecting. Try again, or publish at once.
 message-rollout-no-baseline = Canaries are failing, and there is no healthy baseline to compare them with.
 message-rollout-canaries-rejected = { $count } of { $total } canary instances rejected the new content (accounts: { $accounts }).
+message-rollout-canaries-erring = The canaries failed too many requests: { $canaries }, against { $baseline } in the baseline.
 message-rollout-no-signal = No canary can be checked, so nothing shows whether the change works.
 message-rollout-not-delivered = A canary has not fetched the new content.
 message-rollout-not-paused = The rollout of <code>{ $data_id }</code> is not paused.
@@ -150,7 +161,9 @@ message-rollout-query-no-data = The Prometheus query returns no value for the ca
 message-rollout-new-canary-failing = An instance that started with the new content has never passed its health check.
 message-rollout-still-failing = The canaries were failing before the change, and still are.
 message-rollout-superseded = Another change of the config ended it.
-message-rollout-unchecked = { $count } of { $total } instances cannot be checked, because their account has no HTTP service at their address.
+message-rollout-unchecked = { $count } of { $total } instances cannot be checked ({ $example }).
+message-rollout-blind = No instance can be checked ({ $example }), so nothing is published. Set a probe policy on the Rollouts page, or advance on time alone.
+message-rollout-health-only = No instance exposes request counts, so the rollout misses requests that fail while the health check passes.
 message-too-many-rollouts = You already have { $count } rollouts in progress in this namespace. Wait for one to end.
 message-unknown-rollout = <code>{ $data_id }</code> has had no rollout in the past week.
 message-probe-policy-not-set = <code>{ $subject }</code> has no probe policy of its own.

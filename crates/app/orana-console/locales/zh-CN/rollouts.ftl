@@ -68,14 +68,24 @@ rollouts-failed-at = { $time } 起曾异常
 rollouts-check-passed = 健康
 rollouts-check-failed = 异常
 rollouts-check-timed-out = 异常：无响应
-rollouts-check-inconclusive = 未检查：响应无法判断，如 404 或 401
+rollouts-check-inconclusive = 未检查：响应无法判断
 rollouts-check-no-endpoint = 未检查：没有注册 HTTP 端口
 rollouts-check-not-allowed = 未检查：不在允许的网段内
 rollouts-check-unreachable = 未检查：无法连接
 rollouts-check-rejected = 已拒绝该内容
 rollouts-check-not-delivered = 尚未获取新内容
 rollouts-check-gone = 已消失
-rollouts-method = Orana 每 2 秒检查最多 50 个实例。原本健康的灰度实例连续三次异常而基线正常时自动回滚；两者都异常时暂停。
+rollouts-check-counted = 没有健康端点，仅统计请求
+rollouts-method = Orana 每 2 秒对最多 50 个实例做健康检查，每 4 秒读取其请求计数。灰度实例的失败请求明显多于基线，或连续三次检查异常而基线正常时，自动回滚；两者都异常时暂停。
+rollouts-errors = 失败请求
+rollouts-judged-by-errors-and-health = 依据错误率和健康检查判断，灰度实例共处理 { $count } 个请求。
+rollouts-judged-by-errors = 仅依据错误率判断，灰度实例共处理 { $count } 个请求。
+rollouts-judged-by-health-without-traffic = 仅依据健康检查判断：{ $count ->
+        [0] 没有观察到任何请求
+       *[other] 观察到的请求太少
+    }。
+rollouts-judged-by-health = 灰度实例没有提供请求计数，因此仅依据健康检查判断。
+rollouts-judged-by-nothing = 没有任何判断依据：所有灰度实例都无法检查。
 
 gates = 就绪门控
 gates-subtitle = 新进程就绪之前，门控使其不出现在任何实例列表中。
@@ -135,6 +145,7 @@ message-rollout-in-progress = <code>{ $data_id }</code> 正在分批发布。请
 message-rollout-listeners-unknown = 当前没有已知的监听者，但有节点无响应或其客户端正在重连。请重试或改为立即发布。
 message-rollout-no-baseline = 灰度实例异常，且没有健康的基线实例可供对比。
 message-rollout-canaries-rejected = { $total } 个灰度实例中有 { $count } 个拒绝了新内容（账号：{ $accounts }）。
+message-rollout-canaries-erring = 灰度实例失败的请求过多：{ $canaries }，基线为 { $baseline }。
 message-rollout-no-signal = 所有灰度实例都无法检查，无法判断变更是否正常。
 message-rollout-not-delivered = 有灰度实例尚未获取新内容。
 message-rollout-not-paused = <code>{ $data_id }</code> 的分批发布未暂停。
@@ -147,7 +158,9 @@ message-rollout-query-no-data = 灰度实例的 Prometheus 查询没有返回值
 message-rollout-new-canary-failing = 有实例使用新内容启动后，始终未通过健康检查。
 message-rollout-still-failing = 灰度实例在变更之前就已异常，目前仍未恢复。
 message-rollout-superseded = 该配置的其他变更终止了此次发布。
-message-rollout-unchecked = { $total } 个实例中有 { $count } 个无法检查，因为其账号没有在该地址上注册 HTTP 服务。
+message-rollout-unchecked = { $total } 个实例中有 { $count } 个无法检查（{ $example }）。
+message-rollout-blind = 所有实例都无法检查（{ $example }），因此不会发布。请在分批发布页面设置探测策略，或选择仅按时间推进。
+message-rollout-health-only = 没有实例提供请求计数，因此健康检查通过而请求失败的情况无法被发现。
 message-too-many-rollouts = 你在此命名空间已有 { $count } 个进行中的分批发布，请等待其中一个结束。
 message-unknown-rollout = <code>{ $data_id }</code> 过去一周没有分批发布。
 message-probe-policy-not-set = <code>{ $subject }</code> 没有单独设置探测策略。

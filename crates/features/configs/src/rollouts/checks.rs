@@ -1,10 +1,15 @@
-//! One round of checks: finds the health endpoints of a rollout's participants, probes them, and records the results. A
-//! config connection names no instance, so its account and the IP address that it reports are the only link between the two.
+//! One round of checks: finds the health endpoints of a rollout's participants, probes and scrapes them, and records the
+//! results. A config connection names no instance, so its account and the IP address that it reports are the only link
+//! between the two.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use futures_util::future::join_all;
-use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, WatchedInstance};
+use orana_api::probes::ProbeReport;
+use orana_api::rollouts::{CheckResult, CheckSpan, Evidence, RequestCounts, Rollout, WatchedInstance, WatchedRequests};
 use orana_catalog::{HttpProbe, ProbeOutcome, ProbeOwner, StageAudience, View};
 use orana_core::Timestamp;
 use orana_kernel::fair_share::turn_order;
@@ -12,10 +17,13 @@ use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_member::simulation::{Bug, has_bug};
 use orana_member::wall_time;
 use orana_state::AccountId;
+use tokio::time::timeout;
 
 use super::decision::{Checks, RECONNECT_TIME};
+use super::error_ratio::{MIN_REQUESTS, count_interval, take_interval};
 use super::listeners::{ListenerReport, Participant, StageableListeners};
 use super::record::RolloutRecord;
+use super::request_counts::{MetricsSource, metrics_sources};
 use super::stages::extend_plan;
 use crate::Configs;
 
@@ -23,21 +31,29 @@ use crate::Configs;
 pub(super) const HOSTS_PLACEHOLDER: &str = "$hosts";
 const MIN_SAMPLE_SIZE: usize = 50;
 const MAX_PROBES_PER_HOST: usize = 4;
+const MAX_SOURCES_PER_HOST: usize = 8;
 const MAX_SPANS: usize = 12;
+/// Every second round.
+const SCRAPE_INTERVAL: Duration = Duration::from_millis(3_500);
+/// While no instance has had request counts.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(30);
+/// The scrapes that take longer wait for the next round, so that they do not hold up the health checks.
+const SCRAPE_TIME: Duration = Duration::from_secs(3);
 
 /// What one participant has registered at its host.
-pub(super) struct HostEndpoints {
+struct HostEndpoints {
     /// The position of its first service in [`RolloutRecord::services`].
     service_group: usize,
     is_serving: bool,
     probes: BTreeSet<HttpProbe>,
+    metrics: Vec<MetricsSource>,
 }
 
 /// The health endpoints of each participant.
-pub(super) type Endpoints = BTreeMap<Participant, HostEndpoints>;
+type Endpoints = BTreeMap<Participant, HostEndpoints>;
 
 /// A drained instance is left out, because it is about to stop and may report that as a failure.
-pub(super) fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
+fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTreeSet<Participant>) -> Endpoints {
     let mut endpoints = Endpoints::new();
     for (service_group, directory) in record.services.iter().enumerate() {
         let services = view.in_directory(directory);
@@ -47,22 +63,37 @@ pub(super) fn find_endpoints(view: &View, record: &RolloutRecord, wanted: &BTree
                 continue;
             }
             for participant in Participant::running(wanted, view, directory, instance) {
-                let Some(probe) = health_probe(view.records(), service, instance, ProbeKind::Health) else {
+                let probe = health_probe(view.records(), service, instance, ProbeKind::Health);
+                let sources = metrics_sources(service, instance, probe.as_ref());
+                if sources.is_empty() {
                     continue;
-                };
+                }
                 let of_host = endpoints.entry(participant.clone()).or_insert(HostEndpoints {
                     service_group,
                     is_serving: false,
                     probes: BTreeSet::new(),
+                    metrics: Vec::new(),
                 });
                 of_host.is_serving |= instance.is_serving();
                 if of_host.probes.len() < MAX_PROBES_PER_HOST {
-                    of_host.probes.insert(probe);
+                    of_host.probes.extend(probe);
+                }
+                for source in sources {
+                    if of_host.metrics.len() < MAX_SOURCES_PER_HOST && !of_host.metrics.contains(&source) {
+                        of_host.metrics.push(source);
+                    }
                 }
             }
         }
     }
     endpoints
+}
+
+fn owner_of(rollout: &Rollout, instance: &WatchedInstance) -> ProbeOwner {
+    ProbeOwner::new(
+        instance.account.as_deref().map(AccountId::new),
+        &rollout.config.namespace,
+    )
 }
 
 fn classify(outcome: ProbeOutcome) -> CheckResult {
@@ -77,16 +108,20 @@ fn classify(outcome: ProbeOutcome) -> CheckResult {
     }
 }
 
-/// The result for a participant, from those of its endpoints. `report` is `None` if it no longer listens.
-fn result_of(instance: &WatchedInstance, probed: &[CheckResult], report: Option<&ListenerReport>) -> CheckResult {
-    let most_telling = probed
-        .iter()
-        .min_by_key(|result| (!result.is_failure(), **result != CheckResult::Passed));
-    let result = most_telling.copied().unwrap_or(CheckResult::NoEndpoint);
+/// The result for a participant, from that of its most telling probe. `report` is `None` if it no longer listens.
+fn result_of(instance: &WatchedInstance, probed: CheckResult, report: Option<&ListenerReport>) -> CheckResult {
+    let is_counted = instance
+        .requests
+        .as_ref()
+        .is_some_and(|requests| requests.latest.is_some());
+    let result = match probed {
+        CheckResult::NoEndpoint | CheckResult::Inconclusive if is_counted => CheckResult::Counted,
+        other => other,
+    };
     let is_canary = instance.canary_since.is_some();
     if report.is_some_and(|report| report.has_rejected) {
         CheckResult::Rejected
-    } else if result.is_failure() || (result == CheckResult::Passed && !is_canary) {
+    } else if result.is_failure() || (result.is_passing() && !is_canary) {
         // These results count even while the config connection is down, as it is when a member fails.
         result
     } else if report.is_none() {
@@ -137,6 +172,47 @@ fn sample_order<'p>(
     unwatched
 }
 
+fn is_scrape_due(instance: &WatchedInstance, probed: CheckResult, interval: Duration, now: Timestamp) -> bool {
+    !matches!(
+        probed,
+        CheckResult::TimedOut | CheckResult::Unreachable | CheckResult::NotAllowed
+    ) && instance.scraped_at.is_none_or(|at| now - at >= interval)
+}
+
+/// Stores a reading of an instance's counters, and returns the requests since the previous one.
+fn record_reading(instance: &mut WatchedInstance, reading: Option<(String, RequestCounts)>) -> Option<RequestCounts> {
+    let Some((url, counters)) = reading else {
+        instance.requests.as_mut()?.latest = None;
+        return None;
+    };
+    let is_canary = instance.canary_since.is_some();
+    let requests = instance.requests.get_or_insert_with(|| WatchedRequests {
+        // The counters of a canary may already include requests with the new content.
+        before: if is_canary { RequestCounts::default() } else { counters },
+        ..WatchedRequests::default()
+    });
+    if requests.url != url {
+        (requests.url, requests.counters) = (url, counters);
+    }
+    Some(take_interval(requests, counters))
+}
+
+pub(super) fn evidence_of(rollout: &Rollout) -> Evidence {
+    let mut canaries = rollout.instances.iter().filter(|one| one.canary_since.is_some());
+    let mut spans = canaries
+        .clone()
+        .flat_map(|one| &one.checks)
+        .chain(&rollout.canary_query);
+    let has_health = spans.any(|span| span.result == CheckResult::Passed || span.result.is_failure());
+    match (rollout.canary_requests.requests >= MIN_REQUESTS, has_health) {
+        (true, true) => Evidence::ErrorsAndHealth,
+        (true, false) => Evidence::Errors,
+        (false, true) if canaries.any(|one| one.requests.is_some()) => Evidence::HealthWithoutTraffic,
+        (false, true) => Evidence::Health,
+        (false, false) => Evidence::Nothing,
+    }
+}
+
 /// Brackets keep a dot literal in any kind of PromQL string. The hosts are IP addresses, so nothing else needs escaping.
 fn query_for(query: &str, hosts: &[&str]) -> String {
     query.replace(HOSTS_PLACEHOLDER, &format!("({})", hosts.join("|").replace('.', "[.]")))
@@ -145,7 +221,7 @@ fn query_for(query: &str, hosts: &[&str]) -> String {
 impl Configs {
     /// Checks the watched instances and runs the query. `audience` is `None` once the rollout has ended.
     pub(super) async fn run_checks(
-        &self,
+        self: &Arc<Self>,
         view: &View,
         record: &mut RolloutRecord,
         audience: Option<&StageAudience>,
@@ -171,10 +247,7 @@ impl Configs {
                     canary_since: audience.includes(&one.host).then(wall_time),
                     host: one.host.clone(),
                     account: one.account.clone(),
-                    service_group: None,
-                    is_serving: false,
-                    was_healthy: false,
-                    checks: Vec::new(),
+                    ..WatchedInstance::default()
                 }));
         }
         for instance in &mut rollout.instances {
@@ -183,32 +256,105 @@ impl Configs {
                 instance.is_serving = found.is_serving;
             }
         }
-        let namespace = &rollout.config.namespace;
-        let probes = rollout.instances.iter().map(|instance| {
-            let targets = endpoints
-                .get(&Participant::of(instance))
-                .into_iter()
-                .flat_map(|found| &found.probes);
-            let owner = ProbeOwner::new(instance.account.as_deref().map(AccountId::new), namespace);
-            join_all(targets.map(|target| self.kernel.probe(owner.clone(), target)))
-        });
-        let (outcomes, of_canaries, of_baseline) = tokio::join!(
+        let probes = rollout
+            .instances
+            .iter()
+            .map(|instance| self.probe_instance(rollout, instance, &endpoints));
+        let (probed, of_canaries, of_baseline) = tokio::join!(
             join_all(probes),
             self.run_query(rollout, true),
             self.run_query(rollout, false)
         );
+        let results = Vec::from_iter(probed.iter().map(|(result, _)| *result));
+        self.count_requests(rollout, &results, &endpoints).await;
 
         let now = wall_time();
-        for (instance, outcomes) in rollout.instances.iter_mut().zip(outcomes) {
-            let report = listeners.reports.get(&Participant::of(instance));
-            let result = result_of(instance, &Vec::from_iter(outcomes.into_iter().map(classify)), report);
-            instance.was_healthy |= result == CheckResult::Passed;
+        for (instance, (probed, probe)) in rollout.instances.iter_mut().zip(probed) {
+            let result = result_of(instance, probed, listeners.reports.get(&Participant::of(instance)));
+            instance.was_healthy |= result.is_passing();
+            instance.probe = probe;
             append(&mut instance.checks, result, now);
         }
         if let Some((of_canaries, of_baseline)) = of_canaries.zip(of_baseline) {
             append(&mut rollout.canary_query, of_canaries, now);
             append(&mut rollout.baseline_query, of_baseline, now);
         }
+        if audience.is_some() {
+            rollout.judged_by = evidence_of(rollout);
+        }
+    }
+
+    /// The most telling result among the instance's endpoints.
+    async fn probe_instance(
+        &self,
+        rollout: &Rollout,
+        instance: &WatchedInstance,
+        endpoints: &Endpoints,
+    ) -> (CheckResult, Option<ProbeReport>) {
+        let targets = endpoints
+            .get(&Participant::of(instance))
+            .into_iter()
+            .flat_map(|found| &found.probes);
+        let probes = targets.map(|target| async move {
+            let outcome = self.kernel.probe(owner_of(rollout, instance), target).await;
+            (classify(outcome), Some(target.report(outcome)))
+        });
+        let results = join_all(probes).await.into_iter();
+        let most_telling = results.min_by_key(|(result, _)| (!result.is_failure(), !result.is_passing()));
+        most_telling.unwrap_or((CheckResult::NoEndpoint, None))
+    }
+
+    /// Scrapes the instances that are due. `probed` has the result of each instance's probe.
+    async fn count_requests(self: &Arc<Self>, rollout: &mut Rollout, probed: &[CheckResult], endpoints: &Endpoints) {
+        let now = wall_time();
+        let instances = &rollout.instances;
+        let has_counts = instances.iter().any(|one| one.requests.is_some());
+        let interval = if has_counts { SCRAPE_INTERVAL } else { SEARCH_INTERVAL };
+        let mut due = Vec::from_iter(
+            (0..instances.len()).filter(|&one| is_scrape_due(&instances[one], probed[one], interval, now)),
+        );
+        // A slow instance must not always keep the same others from their turn.
+        let offset = now.as_millis().unsigned_abs() as usize % due.len().max(1);
+        due.rotate_left(offset);
+        due.sort_by_key(|&position| instances[position].canary_since.is_none());
+        let scrapes = due.into_iter().filter_map(|position| {
+            let instance = &instances[position];
+            let sources = &endpoints.get(&Participant::of(instance))?.metrics;
+            let scrape = self.scrape_instance(owner_of(rollout, instance), instance, sources);
+            Some(timeout(SCRAPE_TIME, scrape).map(move |reading| (position, reading)))
+        });
+        for (position, reading) in join_all(Vec::from_iter(scrapes)).await {
+            let Ok(reading) = reading else { continue };
+            let instance = &mut rollout.instances[position];
+            instance.scraped_at = Some(now);
+            let interval = record_reading(instance, reading).filter(|_| rollout.state.is_active());
+            if let Some((requests, interval)) = instance.requests.as_mut().zip(interval) {
+                count_interval(requests, interval);
+                if instance.canary_since.is_some() {
+                    rollout.canary_requests = rollout.canary_requests + interval;
+                }
+            }
+        }
+    }
+
+    /// The URL and the counters of the instance's known source. Without one, prefers a source that has counted requests.
+    async fn scrape_instance(
+        self: &Arc<Self>,
+        owner: ProbeOwner,
+        instance: &WatchedInstance,
+        sources: &[MetricsSource],
+    ) -> Option<(String, RequestCounts)> {
+        let url = instance.requests.as_ref().map(|requests| &requests.url);
+        let known = sources.iter().find(|source| Some(&source.target.url()) == url);
+        let mut idle = None;
+        for source in known.map_or(sources, std::slice::from_ref) {
+            match self.read_counters(&owner, source).await {
+                Some(counters) if counters.requests > 0 => return Some((source.target.url(), counters)),
+                Some(counters) => idle = idle.or(Some((source.target.url(), counters))),
+                None => {}
+            }
+        }
+        idle
     }
 
     /// `None` if the rollout has no query.
@@ -242,13 +388,13 @@ mod tests {
     fn a_canary_passes_only_while_it_has_the_new_content() {
         let rollout = rollout(&["0:passed"], &["0:passed"]);
         for (probed, is_listening, is_behind, expected) in [
-            (&[Passed][..], true, false, [Passed, Passed]),
-            (&[Passed], true, true, [NotDelivered, Passed]),
-            (&[Passed], false, false, [Gone, Passed]),
-            (&[Passed, Failed], false, false, [Failed, Failed]),
-            (&[Inconclusive, Passed], true, false, [Passed, Passed]),
-            (&[], true, false, [NoEndpoint, NoEndpoint]),
-            (&[], false, false, [Gone, Gone]),
+            (Passed, true, false, [Passed, Passed]),
+            (Passed, true, true, [NotDelivered, Passed]),
+            (Passed, false, false, [Gone, Passed]),
+            (Failed, false, false, [Failed, Failed]),
+            (Inconclusive, true, false, [Inconclusive, Inconclusive]),
+            (NoEndpoint, true, false, [NoEndpoint, NoEndpoint]),
+            (NoEndpoint, false, false, [Gone, Gone]),
         ] {
             let report = is_listening.then(|| ListenerReport {
                 is_behind,
@@ -273,6 +419,7 @@ mod tests {
                 service_group: usize::from(one.host.starts_with("pay")),
                 is_serving: one.host != "cart1",
                 probes: BTreeSet::new(),
+                metrics: Vec::new(),
             };
             (one.clone(), found)
         });

@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use orana_api::rollouts::{CheckResult, CheckSpan, Rollout, RolloutState, WatchedInstance};
+use orana_api::rollouts::{CheckResult, CheckSpan, Evidence, RequestCounts, Rollout, RolloutState, WatchedInstance};
 use orana_api::{Message, MessageCode, message};
 use orana_core::Timestamp;
 
+use super::error_ratio::Comparison;
 use super::transition::Transition;
 
 /// A result counts once it has lasted this long, which takes three checks.
@@ -18,7 +19,7 @@ const MAX_FLAPS: usize = 3;
 /// A rollback needs a baseline that has passed for this long. A shared outage does not reach all instances at once.
 const BASELINE_QUIET_TIME: Duration = Duration::from_secs(15);
 /// Failures of the baseline are noise if the share of failing canaries is more than this many times as large.
-const NOISE_RATIO: usize = 4;
+pub(super) const NOISE_RATIO: usize = 4;
 /// How long canaries may fail while the baseline flaps, before an operator is asked.
 const MAX_UNSETTLED_TIME: Duration = Duration::from_secs(30);
 /// How long a new process may fail its checks because it is still starting.
@@ -32,7 +33,7 @@ pub(super) struct Checks<'c>(pub(super) &'c [CheckSpan]);
 
 /// If the canaries of several services fail, the first variant that applies to any of them decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Baseline {
+pub(super) enum Baseline {
     Failing,
     /// The next checks will tell.
     Unsettled,
@@ -40,8 +41,8 @@ enum Baseline {
     Absent,
 }
 
-fn has_signal(result: CheckResult) -> bool {
-    result == CheckResult::Passed || result.is_failure()
+pub(super) fn has_signal(result: CheckResult) -> bool {
+    result.is_passing() || result.is_failure()
 }
 
 impl Checks<'_> {
@@ -52,7 +53,7 @@ impl Checks<'_> {
     }
 
     fn has_passed(self, now: Timestamp) -> bool {
-        self.lasted(|result| result == CheckResult::Passed, now) >= Some(CONFIRMATION_TIME)
+        self.lasted(CheckResult::is_passing, now) >= Some(CONFIRMATION_TIME)
     }
 
     /// The runs of failures that reach into the last `window`.
@@ -150,6 +151,26 @@ fn find_rejection(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Messag
     ))
 }
 
+/// The request counts of each service that has canaries.
+fn comparisons(rollout: &Rollout) -> impl Iterator<Item = Comparison> {
+    let services = BTreeSet::from_iter(canaries(rollout).map(|one| one.service_group));
+    let compare = |group| Comparison::of(rollout.instances.iter().filter(|one| one.service_group == group));
+    services.into_iter().map(compare)
+}
+
+fn find_errors(rollout: &Rollout) -> Option<(Baseline, Message)> {
+    let failures = comparisons(rollout).filter_map(|comparison| Some((comparison.find_failure()?, comparison)));
+    let (baseline, comparison) = failures.min_by_key(|(baseline, _)| *baseline)?;
+    let describe = |counts: RequestCounts| format!("{}/{}", counts.errors, counts.requests);
+    let cause = message!(
+        RolloutCanariesErring,
+        "the canaries failed too many requests: {canaries}, against {baseline} in the baseline",
+        canaries = describe(comparison.canaries),
+        baseline = describe(comparison.baseline)
+    );
+    Some((baseline, cause))
+}
+
 /// If canaries fail by any signal: what the baseline shows by the same signal, and the cause for a rollback.
 fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)> {
     if let Some(rejection) = find_rejection(rollout, now) {
@@ -170,6 +191,9 @@ fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)
             total = canaries(rollout).count()
         );
         return Some((baseline, cause));
+    }
+    if let Some(errors) = find_errors(rollout) {
+        return Some(errors);
     }
     Checks(&rollout.canary_query).is_failing(now).then(|| {
         let cause = message!(
@@ -212,6 +236,13 @@ fn missing_for(canary: &WatchedInstance, now: Timestamp) -> Option<Duration> {
     Checks(&canary.checks).lasted(is_missing, now)
 }
 
+fn pause_without_signal() -> Transition {
+    Transition::Pause(message!(
+        RolloutNoSignal,
+        "no canary can be checked, so nothing shows whether the change works"
+    ))
+}
+
 fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) -> Option<Transition> {
     let started_at = rollout.stages.get(rollout.stage)?.started_at?;
     let disappearances = |one: &WatchedInstance| Checks(&one.checks).disappearances(started_at);
@@ -238,11 +269,7 @@ fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) ->
     let is_time_only = rollout.policy.time_only == Some(true);
     let has_probes = canaries(rollout).any(|one| one.latest().is_some_and(has_signal));
     if !has_probes && rollout.policy.query.is_none() && !is_time_only {
-        let cause = message!(
-            RolloutNoSignal,
-            "no canary can be checked, so nothing shows whether the change works"
-        );
-        return (now - started_at >= CONFIRMATION_TIME).then_some(Transition::Pause(cause));
+        return (now - started_at >= CONFIRMATION_TIME).then(pause_without_signal);
     }
     let bake_ends_at = rollout.bake_ends_at()?;
     // The bake time of a canary starts again when it returns.
@@ -254,6 +281,13 @@ fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) ->
         return None;
     }
 
+    if now < bake_ends_at + MAX_UNSETTLED_TIME && comparisons(rollout).any(Comparison::is_suspicious) {
+        return None;
+    }
+    // Canaries without a health endpoint show something only if they get requests.
+    if rollout.judged_by == Evidence::Nothing && rollout.policy.query.is_none() && !is_time_only {
+        return Some(pause_without_signal());
+    }
     let query = Checks(&rollout.canary_query);
     let has_query_data = query.lasted(has_signal, now).is_some();
     if rollout.policy.query.is_some() && !has_query_data && !is_time_only {
@@ -310,6 +344,7 @@ pub(super) mod tests {
     use orana_api::parse_term;
     use orana_api::rollouts::RolloutPolicy;
 
+    use super::super::error_ratio::count_interval;
     use super::super::stages::plan_stages;
     use super::*;
 
@@ -348,6 +383,7 @@ pub(super) mod tests {
                 canary_since: (prefix == "c").then_some(at(0)),
                 was_healthy: checks.contains("passed"),
                 checks: spans(checks),
+                ..WatchedInstance::default()
             }));
         }
         let mut stages = plan_stages(4, &policy);
@@ -365,6 +401,8 @@ pub(super) mod tests {
             stages,
             stage: 0,
             instances,
+            judged_by: Evidence::Health,
+            canary_requests: RequestCounts::default(),
             canary_query: Vec::new(),
             baseline_query: Vec::new(),
             added_keys: Vec::new(),
@@ -433,6 +471,39 @@ pub(super) mod tests {
                 expected,
                 "{canary} / {baseline} at {seconds}"
             );
+        }
+    }
+
+    #[test]
+    fn errors_count_unless_they_are_a_burst() {
+        // The errors in each interval of 100 requests.
+        for (of_canary, of_baseline, seconds, expected) in [
+            ([100, 100, 100], [0, 0, 0], 12, "roll back"),
+            ([100, 100, 100], [100, 100, 100], 12, "rollout-both-failing"),
+            ([2, 1, 3], [2, 2, 2], 100, "Advance"),
+            ([0, 100, 100], [0, 0, 0], 100, "wait"),
+            ([0, 100, 100], [0, 0, 0], 130, "Advance"),
+        ] {
+            let mut rollout = rollout(&[HEALTHY], &[HEALTHY]);
+            for (instance, intervals) in rollout.instances.iter_mut().zip([of_canary, of_baseline]) {
+                let requests = instance.requests.insert(Default::default());
+                requests.before.requests = 1_000;
+                for errors in intervals {
+                    count_interval(requests, RequestCounts { requests: 100, errors });
+                }
+            }
+            assert_eq!(outcome(&rollout, seconds), expected, "{of_canary:?} / {of_baseline:?}");
+        }
+    }
+
+    #[test]
+    fn canaries_without_a_health_endpoint_need_requests() {
+        for (judged_by, expected) in [(Evidence::Errors, "Advance"), (Evidence::Nothing, "rollout-no-signal")] {
+            let mut rollout = rollout(&["0:counted"], &["0:counted"]);
+            rollout.judged_by = judged_by;
+            rollout.instances[0].was_healthy = true;
+            assert_eq!(outcome(&rollout, 99), "wait");
+            assert_eq!(outcome(&rollout, 100), expected);
         }
     }
 

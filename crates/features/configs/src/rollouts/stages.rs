@@ -7,6 +7,8 @@ use orana_catalog::StageAudience;
 use orana_core::Timestamp;
 use orana_wire::nacos::content_md5;
 
+use super::error_ratio::restart_count;
+
 /// The share of a service's watched instances that become canaries before the last stage. The rest is its baseline.
 const WATCHED_CANARY_PERCENT: usize = 60;
 
@@ -114,11 +116,19 @@ pub(super) fn enter_stage(
     now: Timestamp,
 ) {
     rollout.instances.retain(|one| listening.contains(&one.host));
+    // The requests before a pause may be those of an outage.
+    let is_resumed = rollout
+        .stages
+        .get(rollout.stage)
+        .is_some_and(|stage| stage.started_at.is_some());
     for instance in &mut rollout.instances {
+        if let Some(requests) = &mut instance.requests {
+            restart_count(requests, !is_resumed && instance.canary_since.is_none());
+        }
         // A canary that is still failing when its rollout is resumed must not be mistaken for one that never worked.
         let is_failing_canary =
             instance.canary_since.is_some() && instance.latest().is_some_and(CheckResult::is_failure);
-        instance.was_healthy &= is_failing_canary || instance.latest() == Some(CheckResult::Passed);
+        instance.was_healthy &= is_failing_canary || instance.latest().is_some_and(CheckResult::is_passing);
     }
     let count_canaries = |audience: &StageAudience| listening.iter().filter(|host| audience.includes(host)).count();
     // Name the canary even if there is only one instance, because other instances may just be reconnecting.

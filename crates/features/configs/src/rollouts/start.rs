@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::PutConfig;
-use orana_api::rollouts::{Rollout, RolloutState, StartRollout, StartedRollout};
+use orana_api::rollouts::{
+    CheckResult, Evidence, RequestCounts, Rollout, RolloutState, StartRollout, StartedRollout, WatchedInstance,
+};
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{
     Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View, is_config_of,
@@ -21,10 +23,12 @@ use orana_state::audit::AuditNote;
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::content_md5;
 
-use super::checks::find_endpoints;
+use super::checks::evidence_of;
+use super::decision::has_signal;
 use super::listeners::{Participant, StageableListeners};
 use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
+use super::request_counts::metrics_sources;
 use super::stages::{enter_stage, plan_stages};
 use super::transition::describe_step;
 use crate::Configs;
@@ -96,7 +100,7 @@ fn fit_of(service: &NamespaceId, config: &NamespaceId, is_named: bool) -> Option
     }
 }
 
-/// The services to probe: of those that each participant has registered, the ones that fit best and have a health endpoint.
+/// The services to probe: of those that each participant has registered, the ones that fit best and have an endpoint.
 fn find_services(view: &View, caller: &Caller, id: &ConfigId, listeners: &StageableListeners) -> Vec<ServiceDirectory> {
     let participants = listeners.participants();
     let mut by_participant: BTreeMap<_, Vec<_>> = BTreeMap::new();
@@ -107,8 +111,9 @@ fn find_services(view: &View, caller: &Caller, id: &ConfigId, listeners: &Stagea
                 let is_named =
                     is_config_of(&id.data_id, name) || listeners.reports[participant].applications.contains(name);
                 if let Some(fit) = fit_of(&service.id.namespace, &id.namespace, is_named) {
-                    let probed = health_probe(view.records(), service, instance, ProbeKind::Health)
-                        .map(|_| service.id.directory());
+                    let probe = health_probe(view.records(), service, instance, ProbeKind::Health);
+                    let has_endpoint = !metrics_sources(service, instance, probe.as_ref()).is_empty();
+                    let probed = has_endpoint.then(|| service.id.directory());
                     by_participant.entry(participant).or_default().push((fit, probed));
                 }
             }
@@ -127,8 +132,22 @@ fn find_services(view: &View, caller: &Caller, id: &ConfigId, listeners: &Stagea
     directories.into_iter().take(MAX_SERVICES).cloned().collect()
 }
 
-/// What the rollout will not protect.
-fn limitations(view: &View, record: &RolloutRecord, listeners: &StageableListeners) -> Vec<Message> {
+/// Why an instance cannot be checked; `None` if it can.
+fn check_failure(instance: &WatchedInstance) -> Option<String> {
+    let host = &instance.host;
+    Some(match (instance.latest()?, &instance.probe) {
+        (result, _) if has_signal(result) => return None,
+        (CheckResult::NotAllowed, _) => format!("{host} is outside health-check-networks"),
+        (_, Some(probe)) => probe.to_string(),
+        (_, None) => format!("{host} has registered no HTTP port with the account that reads the config"),
+    })
+}
+
+/// What the rollout will not protect, according to its first checks.
+///
+/// # Errors
+/// If nothing could tell a good change from a bad one, and the operator has not accepted that.
+fn limitations(rollout: &Rollout, listeners: &StageableListeners) -> ApiResult<Vec<Message>> {
     let mut warnings = Vec::new();
     if listeners.unstageable > 0 {
         warnings.push(message!(
@@ -137,16 +156,32 @@ fn limitations(view: &View, record: &RolloutRecord, listeners: &StageableListene
             count = listeners.unstageable
         ));
     }
-    let checked = find_endpoints(view, record, &listeners.participants()).len();
-    if checked < listeners.reports.len() {
-        warnings.push(message!(
+    let unchecked = Vec::from_iter(rollout.instances.iter().filter_map(check_failure));
+    let is_blind = unchecked.len() == rollout.instances.len() && rollout.policy.query.is_none();
+    match unchecked.first() {
+        Some(example) if is_blind && rollout.policy.time_only != Some(true) => {
+            return Err(ApiError::conflict(message!(
+                RolloutBlind,
+                "no instance can be checked ({example}), so nothing was published; correct the probe with `orana probe set`, or roll out with `--time-only`",
+                example = example
+            )));
+        }
+        Some(example) => warnings.push(message!(
             RolloutUnchecked,
-            "{count} of {total} instances cannot be checked, because their account has no HTTP service at their address",
-            count = listeners.reports.len() - checked,
-            total = listeners.reports.len()
+            "{count} of {total} instances cannot be checked ({example})",
+            count = unchecked.len(),
+            total = rollout.instances.len(),
+            example = example
+        )),
+        None => {}
+    }
+    if !is_blind && rollout.policy.query.is_none() && rollout.instances.iter().all(|one| one.requests.is_none()) {
+        warnings.push(message!(
+            RolloutHealthOnly,
+            "no instance exposes request counts, so the rollout misses requests that fail while the health check passes"
         ));
     }
-    warnings
+    Ok(warnings)
 }
 
 /// A rollout before its first stage.
@@ -190,6 +225,8 @@ fn new_record(
             stage: 0,
             policy,
             instances: Vec::new(),
+            judged_by: Evidence::Nothing,
+            canary_requests: RequestCounts::default(),
             canary_query: Vec::new(),
             baseline_query: Vec::new(),
             added_keys,
@@ -200,7 +237,7 @@ fn new_record(
 impl Configs {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
     pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
-        self.retry_on_conflict(|| self.try_start_rollout(caller, request.clone()))
+        self.retry_on_conflict(|| Box::pin(self.try_start_rollout(caller, request.clone())))
             .await
     }
 
@@ -227,14 +264,24 @@ impl Configs {
         }
 
         let is_dry_run = request.dry_run;
-        let record = new_record(&view, caller, request, &write, owner, &listeners)?;
+        let mut record = new_record(&view, caller, request, &write, owner, &listeners)?;
+        let mut audience = StageAudience {
+            base: record.base,
+            addresses: Some(BTreeSet::new()),
+        };
+        // Only the failure of a canary that was healthy before says anything about the change.
+        self.run_checks(&view, &mut record, Some(&audience), &listeners).await;
         change.dry_run = is_dry_run;
-        for warning in limitations(&view, &record, &listeners) {
+        for warning in limitations(&record.rollout, &listeners)? {
             change.warnings.push(warning.to_string());
             change.validation_warnings.push(warning);
         }
+        let rollout = &mut record.rollout;
+        rollout.since = wall_time();
+        enter_stage(rollout, &mut audience, &listeners.hosts, rollout.since);
+        rollout.judged_by = evidence_of(rollout);
         let previous = OpenRollout::read(&view, &id)?;
-        let mut open = OpenRollout {
+        let open = OpenRollout {
             config,
             record,
             changed: previous.map_or(Revision(0), |previous| previous.changed),
@@ -242,7 +289,7 @@ impl Configs {
         if !is_dry_run {
             let release = ConfigWrite {
                 id: id.clone(),
-                audience: None,
+                audience: Some(Audience::Stage(audience)),
                 version: write.after,
                 named: Some(named_attributes(&direct)),
                 expected: Some(
@@ -252,9 +299,7 @@ impl Configs {
                         .map_or(Revision(0), |release| release.changed),
                 ),
             };
-            change.revision = self
-                .write_first_stage(&view, caller, &mut open, release, &listeners)
-                .await?;
+            change.revision = self.write_first_stage(&view, caller, &open, &release).await?;
             if let Err(error) = self.discard_draft(caller, &id).await {
                 tracing::debug!(%error, "a rollout has started, but its draft could not be deleted");
             }
@@ -291,33 +336,21 @@ impl Configs {
         Ok(StartedRollout { change, rollout: None })
     }
 
-    /// Checks the instances first, because only the failure of a canary that was healthy says anything about the change.
     async fn write_first_stage(
         &self,
         view: &View,
         caller: &Caller,
-        open: &mut OpenRollout,
-        mut release: ConfigWrite,
-        listeners: &StageableListeners,
+        open: &OpenRollout,
+        release: &ConfigWrite,
     ) -> ApiResult<Revision> {
-        let mut audience = StageAudience {
-            base: open.record.base,
-            addresses: Some(BTreeSet::new()),
-        };
-        self.run_checks(view, &mut open.record, Some(&audience), listeners)
-            .await;
-        let rollout = &mut open.record.rollout;
-        rollout.since = wall_time();
-        enter_stage(rollout, &mut audience, &listeners.hosts, rollout.since);
-        release.audience = Some(Audience::Stage(audience));
-
+        let rollout = &open.record.rollout;
         let event = AuditEvent::RolloutChanged {
             config: rollout.config.clone(),
             step: RolloutStep::Started,
         };
         let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
         let mut plan = ConfigPlan::default();
-        view.plan_write(&mut plan, &release)?;
+        view.plan_write(&mut plan, release)?;
         plan.change.records.push(open.write());
         self.kernel
             .commit_configs(caller, AuditNote::new(event, Some(&reason)), plan)

@@ -1,16 +1,18 @@
-//! The connections that features open to registered instances: HTTP probes for staged rollouts and the readiness gate,
-//! and test calls. They follow the same outbound policy as health checks.
+//! The connections that features open to registered instances: HTTP probes and scrapes for rollouts and the readiness
+//! gate, and test calls. They follow the same outbound policy as health checks.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::{HeaderValue, Request, header};
+use bytes::Bytes;
+use http::{HeaderValue, Request, StatusCode, header};
+use http_body_util::{BodyExt, Collected, Limited};
 use orana_access::{AccessDenied, Caller, FairQueue};
 use orana_api::probes::ProbeReport;
 use orana_state::{AccountId, Address, State};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
 use super::probe::{self, CHECK_TIMEOUT, CheckResult};
 use super::reach::AllowedTargets;
@@ -21,6 +23,12 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 const MAX_RUNNING: usize = 512;
 /// So that the hanging instances of one owner leave slots for the others.
 const MAX_RUNNING_PER_OWNER: usize = 128;
+/// Each scrape holds its response in memory.
+const MAX_SCRAPES: usize = 16;
+const MAX_SCRAPES_PER_OWNER: usize = 4;
+const MAX_SCRAPE_BYTES: usize = 8 << 20;
+/// A scrape keeps its slot for as long as its response takes at this rate, which bounds the CPU time of each owner.
+const SCRAPE_BYTES_PER_SECOND: f64 = 8e6;
 
 /// A `GET` request to the host of a registered instance. It follows no redirect.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,12 +92,18 @@ pub enum ProbeOwner {
     Anonymous(Arc<str>),
 }
 
-/// Limits the probes that run at the same time.
-pub(crate) struct ProbeSlots(FairQueue<ProbeOwner>);
+/// Limits the probes and the scrapes that run at the same time.
+pub(crate) struct ProbeSlots {
+    probes: FairQueue<ProbeOwner>,
+    scrapes: FairQueue<ProbeOwner>,
+}
 
 impl Default for ProbeSlots {
     fn default() -> ProbeSlots {
-        ProbeSlots(FairQueue::with_share(MAX_RUNNING, MAX_RUNNING_PER_OWNER))
+        ProbeSlots {
+            probes: FairQueue::with_share(MAX_RUNNING, MAX_RUNNING_PER_OWNER),
+            scrapes: FairQueue::with_share(MAX_SCRAPES, MAX_SCRAPES_PER_OWNER),
+        }
     }
 }
 
@@ -182,7 +196,7 @@ impl Catalog {
     /// Whether this member can open a TCP connection, which it closes at once. `None` if the outbound policy forbids trying.
     pub async fn can_connect(&self, owner: ProbeOwner, target: &Address<'_>) -> Option<bool> {
         // Waiting never fails.
-        let _slot = self.probe_slots.0.acquire(owner.clone()).await;
+        let _slot = self.probe_slots.probes.acquire(owner.clone()).await;
         match self.connect(owner, target).await {
             Err(ProbeOutcome::NotAllowed) => None,
             connected => Some(connected.is_ok()),
@@ -204,7 +218,7 @@ impl Catalog {
     /// of probes that wait.
     pub async fn probe(&self, owner: ProbeOwner, target: &HttpProbe) -> ProbeOutcome {
         // Waiting never fails.
-        let _slot = self.probe_slots.0.acquire(owner.clone()).await;
+        let _slot = self.probe_slots.probes.acquire(owner.clone()).await;
         let stream = match self.connect(owner, &target.address).await {
             Ok(stream) => stream,
             Err(outcome) => return outcome,
@@ -216,6 +230,36 @@ impl Catalog {
             Ok(Some(status)) => ProbeOutcome::Status(status.as_u16()),
             Ok(None) => ProbeOutcome::NotHttp,
             Err(_) => ProbeOutcome::TimedOut,
+        }
+    }
+
+    /// Like [`Catalog::probe`], but returns the body of a response with status 200.
+    ///
+    /// # Errors
+    /// Any other outcome. A body of more than 8 MiB is [`ProbeOutcome::NotHttp`].
+    pub async fn scrape(&self, owner: ProbeOwner, target: &HttpProbe) -> Result<Bytes, ProbeOutcome> {
+        // Waiting never fails.
+        let _slot = self.probe_slots.scrapes.acquire(owner.clone()).await;
+        let stream = self.connect(owner, &target.address).await?;
+        let request = target.request().ok_or(ProbeOutcome::NotHttp)?;
+        let started = Instant::now();
+        let reading = probe::exchange(stream, request, async |response| {
+            let status = response.status();
+            let body = Limited::new(response.into_body(), MAX_SCRAPE_BYTES)
+                .collect()
+                .await
+                .ok();
+            Some((status, body.map(Collected::to_bytes)))
+        });
+        let response = timeout(RESPONSE_TIMEOUT, reading)
+            .await
+            .map_err(|_| ProbeOutcome::TimedOut)?;
+        let (status, body) = response.ok_or(ProbeOutcome::NotHttp)?;
+        let bytes = body.as_ref().map_or(MAX_SCRAPE_BYTES, Bytes::len);
+        sleep_until(started + Duration::from_secs_f64(bytes as f64 / SCRAPE_BYTES_PER_SECOND)).await;
+        match status {
+            StatusCode::OK => body.ok_or(ProbeOutcome::NotHttp),
+            other => Err(ProbeOutcome::Status(other.as_u16())),
         }
     }
 }

@@ -4,7 +4,8 @@ use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
-use http::{HeaderName, HeaderValue, Request, StatusCode, header};
+use http::{HeaderName, HeaderValue, Request, Response, StatusCode, header};
+use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use orana_access::FairQueue;
 use orana_state::Address;
@@ -144,14 +145,22 @@ pub(super) fn request(target: &Address<'_>, path: &str, headers: &[(String, Stri
 }
 
 pub(super) async fn status(stream: TcpStream, request: Request<String>) -> Option<StatusCode> {
+    exchange(stream, request, async |response| Some(response.status())).await
+}
+
+/// Sends the request, and keeps the connection open until `read` is done with the response.
+pub(super) async fn exchange<T>(
+    stream: TcpStream,
+    request: Request<String>,
+    read: impl AsyncFnOnce(Response<Incoming>) -> Option<T>,
+) -> Option<T> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
-    let mut response = std::pin::pin!(sender.send_request(request));
-    let response = tokio::select! {
-        response = &mut response => response,
+    let mut reading = std::pin::pin!(async move { read(sender.send_request(request).await.ok()?).await });
+    tokio::select! {
+        result = &mut reading => result,
         // A connection that has ended has delivered its response or its error.
-        _ = connection => response.await,
-    };
-    Some(response.ok()?.status())
+        _ = connection => reading.await,
+    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use crate::clients::{elements, text};
 use crate::os::random::{one_in, pick, random};
 
 /// The pages from which the account follows links.
-pub(super) const CONSOLE_PAGES: [&str; 21] = [
+pub(super) const CONSOLE_PAGES: [&str; 22] = [
     "/",
     "/counts",
     "/search?q=class",

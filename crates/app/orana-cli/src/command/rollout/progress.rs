@@ -2,7 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use orana_api::rollouts::{CheckResult, DEFAULT_PERCENT, GetRollout, Rollout, RolloutPolicy, RolloutState};
+use orana_api::rollouts::{
+    CheckResult, CheckSpan, DEFAULT_PERCENT, Evidence, GetRollout, Rollout, RolloutPolicy, RolloutState,
+    WatchedInstance,
+};
 
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -16,9 +19,10 @@ const MAX_OUTAGE: Duration = Duration::from_mins(5);
 fn describe_result(result: Option<CheckResult>) -> &'static str {
     match result {
         Some(CheckResult::Passed) => "healthy",
+        Some(CheckResult::Counted) => "no health endpoint; its requests are counted",
         Some(CheckResult::Failed) => "failing",
         Some(CheckResult::TimedOut) => "failing: no response",
-        Some(CheckResult::Inconclusive) => "not checked: no usable answer, such as status 404 or 401",
+        Some(CheckResult::Inconclusive) => "not checked: no usable answer",
         Some(CheckResult::NoEndpoint) => "not checked: its account has no HTTP service at this address",
         Some(CheckResult::NotAllowed) => "not checked: outside `health-check-networks`",
         Some(CheckResult::Unreachable) => "not checked: cannot connect",
@@ -66,7 +70,7 @@ fn describe_group(rollout: &Rollout, are_canaries: bool) -> Option<String> {
     let results = Vec::from_iter(group.map(|one| one.latest()));
     let healthy = results
         .iter()
-        .filter(|result| **result == Some(CheckResult::Passed))
+        .filter(|result| result.is_some_and(CheckResult::is_passing))
         .count();
     let failing = results
         .iter()
@@ -80,6 +84,23 @@ fn describe_group(rollout: &Rollout, are_canaries: bool) -> Option<String> {
     let parts = counts.iter().filter(|(count, _)| *count > 0);
     let parts = Vec::from_iter(parts.map(|(count, label)| format!("{count} {label}"))).join(", ");
     (!results.is_empty()).then(|| format!("{}: {parts}", if are_canaries { "canaries" } else { "baseline" }))
+}
+
+/// Has no numbers, because a wait prints each change of the summary.
+fn describe_evidence(rollout: &Rollout) -> &'static str {
+    match rollout.judged_by {
+        Evidence::ErrorsAndHealth => "judged by errors and health",
+        Evidence::Errors => "judged by errors only",
+        Evidence::HealthWithoutTraffic if rollout.state.is_active() => {
+            "judged by health until the canaries get requests"
+        }
+        Evidence::HealthWithoutTraffic if rollout.canary_requests.requests == 0 => {
+            "judged by health only, because no request was seen"
+        }
+        Evidence::HealthWithoutTraffic => "judged by health only, because too few requests were seen",
+        Evidence::Health => "judged by health only, because the canaries expose no request counts",
+        Evidence::Nothing => "judged by nothing",
+    }
 }
 
 /// Where the rollout stands, and what to do next.
@@ -104,6 +125,7 @@ pub(super) fn summary(rollout: &Rollout) -> String {
                 .filter_map(|are_canaries| describe_group(rollout, are_canaries)),
         );
     }
+    parts.push(describe_evidence(rollout).to_owned());
     if rollout.state == RolloutState::Paused {
         parts.push("continue with `orana rollout resume`, `promote` or `abort`".to_owned());
     }
@@ -137,28 +159,47 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
         describe_plan(rollout),
         describe_policy(&rollout.policy)
     ))?;
-    let instances = rollout
-        .instances
-        .iter()
-        .map(|one| (one.name(), one.canary_since.is_some(), &one.checks));
+    let query = |checks: &Vec<CheckSpan>, canary_since| WatchedInstance {
+        host: "(query)".to_owned(),
+        canary_since,
+        checks: checks.clone(),
+        ..WatchedInstance::default()
+    };
     let queries = [
-        ("(query)".to_owned(), true, &rollout.canary_query),
-        ("(query)".to_owned(), false, &rollout.baseline_query),
+        query(&rollout.canary_query, Some(rollout.since)),
+        query(&rollout.baseline_query, None),
     ];
-    let mut lanes = Vec::from_iter(instances.chain(queries).filter(|(.., checks)| !checks.is_empty()));
-    lanes.sort_by_key(|(_, is_canary, _)| !is_canary);
-    let rows = lanes.into_iter().map(|(host, is_canary, checks)| {
-        let last_failure = checks.iter().rev().find(|span| span.result.is_failure());
+    let mut lanes = Vec::from_iter(
+        rollout
+            .instances
+            .iter()
+            .chain(&queries)
+            .filter(|one| !one.checks.is_empty()),
+    );
+    lanes.sort_by_key(|one| one.canary_since.is_none());
+    let rows = lanes.into_iter().map(|one| {
+        let last_failure = one.checks.iter().rev().find(|span| span.result.is_failure());
+        let errors = one
+            .requests
+            .as_ref()
+            .map(|counts| format!("{}/{}", counts.during.errors, counts.during.requests));
         row([
-            &host,
-            &if is_canary { "canary" } else { "baseline" }.to_owned(),
-            &describe_result(checks.last().map(|span| span.result)).to_owned(),
-            &checks.last().map(|span| span.since),
+            &one.name(),
+            &if one.canary_since.is_some() {
+                "canary"
+            } else {
+                "baseline"
+            }
+            .to_owned(),
+            &errors,
+            &describe_result(one.latest()).to_owned(),
+            &one.checks.last().map(|span| span.since),
             &last_failure.map(|span| span.since),
+            &one.probe.as_ref().map(ToString::to_string),
         ])
     });
     print::table(
-        &["HOST", "GROUP", "LATEST_CHECK", "SINCE", "FAILED_AT"],
+        &["HOST", "GROUP", "ERRORS", "LATEST_CHECK", "SINCE", "FAILED_AT", "PROBE"],
         &Vec::from_iter(rows),
     )
 }

@@ -2,7 +2,8 @@
 
 use askama::Template;
 use orana_api::rollouts::{
-    ChangeRollout, CheckResult, CheckSpan, GetRollout, Rollout, RolloutAction, RolloutDetails, RolloutState,
+    ChangeRollout, CheckResult, CheckSpan, GetRollout, RequestCounts, Rollout, RolloutAction, RolloutDetails,
+    RolloutState,
 };
 use orana_api::{MessageCode, parse_term};
 use orana_core::Timestamp;
@@ -57,6 +58,10 @@ struct Lane {
     level: Level,
     result: Sentence,
     failed_at: Option<Timestamp>,
+    /// The latest probe, unless it has passed.
+    probe: Option<String>,
+    /// The requests in the latest stage.
+    requests: Option<RequestCounts>,
 }
 
 /// In percent of the lane.
@@ -68,7 +73,7 @@ struct Segment {
 
 fn level_of_check(result: CheckResult) -> Level {
     match result {
-        CheckResult::Passed => Level::Ok,
+        CheckResult::Passed | CheckResult::Counted => Level::Ok,
         CheckResult::Failed | CheckResult::TimedOut | CheckResult::Rejected => Level::Down,
         CheckResult::Gone | CheckResult::NotDelivered => Level::Warn,
         _ => Level::Idle,
@@ -114,6 +119,8 @@ impl RolloutTemplate<'_> {
             level: level_of_check(latest),
             result: self.request.label("rollouts-check", latest),
             failed_at: last_failure.map(|span| span.since),
+            probe: None,
+            requests: None,
         })
     }
 
@@ -132,7 +139,17 @@ impl RolloutTemplate<'_> {
                 .filter(|one| one.canary_since.is_some() == are_canaries)
             {
                 let link = ui::link(self.request.link("/addresses").segment(&one.host), one.name());
-                lanes.extend(self.lane(link, one.canary_since, &one.checks));
+                lanes.extend(self.lane(link, one.canary_since, &one.checks).map(|lane| {
+                    Lane {
+                        probe: one
+                            .probe
+                            .as_ref()
+                            .filter(|_| one.latest() != Some(CheckResult::Passed))
+                            .map(ToString::to_string),
+                        requests: one.requests.as_ref().map(|requests| requests.during),
+                        ..lane
+                    }
+                }));
             }
             if !lanes.is_empty() {
                 lanes.sort_by_key(|lane| (lane.failed_at.is_none(), lane.level == Level::Ok));
