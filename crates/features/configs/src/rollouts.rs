@@ -14,8 +14,10 @@ mod controller;
 mod decision;
 mod error_ratio;
 mod listeners;
+mod neighbors;
 mod policy;
 mod record;
+mod recovery;
 mod request_counts;
 mod stages;
 mod start;
@@ -43,8 +45,8 @@ pub(crate) use self::record::rollout_state;
 pub use self::record::stopped_rollouts;
 
 const MAX_LISTED: usize = 1_000;
-/// The leader may record a check while an operator's action is on its way.
-const MAX_ATTEMPTS: usize = 8;
+/// The leader may record a check while an operator's action is on its way, and a pipeline may start many rollouts at once.
+const MAX_ATTEMPTS: usize = 32;
 
 fn open(view: &View, id: &ConfigId) -> ApiResult<OpenRollout> {
     OpenRollout::read(view, id)?.ok_or_else(|| {

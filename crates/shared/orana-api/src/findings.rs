@@ -263,6 +263,8 @@ findings! {
     Warning RolloutPaused of Config(config) { config: ConfigName }
     /// A rollout was rolled back in the past hour, and the config has not changed since.
     Warning RolloutRolledBack of Config(config) { config: ConfigName }
+    /// Canaries of a rollout still fail, although they have the previous content again.
+    Warning CanaryNotRecovered of Config(config) { config: ConfigName, hosts: Vec<String> }
 
     // Clients
 

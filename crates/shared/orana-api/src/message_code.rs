@@ -117,6 +117,7 @@ pub enum MessageCode {
     RolloutNewCanaryFailing,
     RolloutSuperseded,
     RolloutUnchecked,
+    RolloutWaiting,
     ServiceNotDown,
     ShareNeedsWeights,
     ShareWarmUp,

@@ -101,7 +101,7 @@ pub struct Rollout {
     pub config: ConfigName,
     /// Where it stands.
     pub state: RolloutState,
-    /// Why it is paused, or has ended early.
+    /// Why it is waiting or paused, or has ended early.
     pub cause: Option<Message>,
     /// When it entered its state, in milliseconds since the Unix epoch.
     pub since: Timestamp,
@@ -125,6 +125,9 @@ pub struct Rollout {
     pub canary_query: Vec<CheckSpan>,
     /// The same for the baseline.
     pub baseline_query: Vec<CheckSpan>,
+    /// After a rollback or an abort, the hosts of the canaries that still fail with the previous content, and need a
+    /// restart. It is `null` until all have recovered or 15 seconds have passed.
+    pub unrecovered: Option<Vec<String>>,
     /// The first 20 keys that the change adds. After a rollback, Spring's `@ConfigurationProperties` beans keep their
     /// values until the application restarts.
     pub added_keys: Vec<String>,
@@ -315,9 +318,14 @@ impl WatchedInstance {
 }
 
 impl Rollout {
+    /// When the current stage started; `None` while the first one is waiting for another rollout.
+    pub fn stage_started_at(&self) -> Option<Timestamp> {
+        self.stages.get(self.stage)?.started_at
+    }
+
     /// When the bake time of the current stage ends; `None` unless the rollout is running.
     pub fn bake_ends_at(&self) -> Option<Timestamp> {
-        let started_at = self.stages.get(self.stage)?.started_at?;
+        let started_at = self.stage_started_at()?;
         (self.state == RolloutState::Running).then(|| started_at + self.policy.bake_time().0)
     }
 }

@@ -155,6 +155,8 @@ canary_release = A canary release of { $config } is in progress.
 rollout_paused = The rollout of { $config } is paused.
     .advice = The canaries keep the new content until an operator resumes or aborts it.
 rollout_rolled_back = The rollout of { $config } was rolled back.
+canary_not_recovered = Canary { $hosts } has not recovered from the rollout of { $config }; restart it.
+    .advice = It has the previous content again, but still fails. Spring keeps a value that it could not bind until the next start.
 
 ## Clients
 

@@ -137,6 +137,8 @@ canary_release = { $config } 的灰度发布正在进行。
 rollout_paused = { $config } 的分批发布已暂停。
     .advice = 在操作者继续或中止之前，灰度实例仍使用新内容。
 rollout_rolled_back = { $config } 的分批发布已回滚。
+canary_not_recovered = 灰度实例 { $hosts } 在 { $config } 回滚后仍未恢复，请重启该实例。
+    .advice = 它已恢复原内容，但仍然异常。Spring 会保留绑定失败的状态，直到下次启动。
 
 ## Clients
 

@@ -68,7 +68,7 @@ fn page_of(kind: Kind) -> &'static str {
         Kind::StrayNamespace => "guides/namespaces.md",
         Kind::Drained | Kind::GateTimedOut | Kind::InheritedDisable => "guides/deployments.md",
         Kind::CanaryRelease => "guides/canary-releases.md",
-        Kind::RolloutPaused | Kind::RolloutRolledBack => "guides/rollouts.md",
+        Kind::RolloutPaused | Kind::RolloutRolledBack | Kind::CanaryNotRecovered => "guides/rollouts.md",
         _ => "operate/incidents.md",
     }
 }

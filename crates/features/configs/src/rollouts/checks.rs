@@ -23,6 +23,7 @@ use super::decision::{Checks, RECONNECT_TIME};
 use super::error_ratio::{MIN_REQUESTS, count_interval, take_interval};
 use super::listeners::{ListenerReport, Participant, StageableListeners};
 use super::record::RolloutRecord;
+use super::recovery::is_followed;
 use super::request_counts::{MetricsSource, metrics_sources};
 use super::stages::extend_plan;
 use crate::Configs;
@@ -232,8 +233,15 @@ impl Configs {
             forget_lost_baseline(&mut record.rollout, wall_time());
         }
         // A full sample needs no further endpoints, which saves decoding thousands of instances.
-        let mut wanted = BTreeSet::from_iter(record.rollout.instances.iter().map(Participant::of));
-        let vacancies = sample_size(record).saturating_sub(wanted.len());
+        let started_at = wall_time();
+        let followed = record
+            .rollout
+            .instances
+            .iter()
+            .filter(|one| is_followed(&record.rollout, one, started_at));
+        let followed = BTreeSet::from_iter(followed.map(Participant::of));
+        let mut wanted = followed.clone();
+        let vacancies = audience.map_or(0, |_| sample_size(record).saturating_sub(wanted.len()));
         if vacancies > 0 {
             wanted.extend(listeners.participants());
         }
@@ -270,6 +278,9 @@ impl Configs {
 
         let now = wall_time();
         for (instance, (probed, probe)) in rollout.instances.iter_mut().zip(probed) {
+            if audience.is_none() && !followed.contains(&Participant::of(instance)) {
+                continue;
+            }
             let result = result_of(instance, probed, listeners.reports.get(&Participant::of(instance)));
             instance.was_healthy |= result.is_passing();
             instance.probe = probe;

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use orana_api::rollouts::Rollout;
+use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Author, ConfigId};
+use orana_catalog::{Author, ConfigId, View};
 use orana_core::{Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_member::wall_time;
@@ -17,21 +17,34 @@ use orana_transport::ApiResult;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::decision::decide;
+use super::listeners::StageableListeners;
+use super::neighbors::{Neighbors, waiting_cause};
 use super::record::{OpenRollout, deletion, stored_rollouts};
+use super::recovery::{find_unrecovered, is_followed};
+use super::stages::next_stage;
 use super::transition::{PlannedTransition, Transition};
 use crate::Configs;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A longer time without quorum restarts the bake time. An election is shorter.
 const MAX_CHECK_GAP: Duration = Duration::from_secs(10);
-/// Checks continue this long after the canaries lost the new content, to show whether they recover.
-const RECOVERY_WATCH: Duration = Duration::from_mins(1);
 const RETENTION: Duration = Duration::from_hours(7 * 24);
 /// Each round holds a view and the config's content.
 const MAX_ROUNDS: usize = 256;
 
 fn needs_checks(rollout: &Rollout, now: Timestamp) -> bool {
-    rollout.state.is_active() || (rollout.state.is_taken_back() && now - rollout.since < RECOVERY_WATCH)
+    let has_followed = rollout.instances.iter().any(|one| is_followed(rollout, one, now));
+    rollout.state.is_active() || (has_followed && now - rollout.since < RETENTION)
+}
+
+/// Whether the next stage has to wait for another rollout.
+fn is_blocked(view: &View, open: &OpenRollout, listeners: &StageableListeners, now: Timestamp) -> bool {
+    let rollout = &open.record.rollout;
+    let neighbors = Neighbors::read(view.records(), rollout, now);
+    open.config.staged().is_some_and(|(_, audience)| {
+        let (_, next) = next_stage(rollout, audience, &listeners.hosts, &neighbors, now);
+        neighbors.block(audience, &next)
+    })
 }
 
 impl Configs {
@@ -121,8 +134,15 @@ impl Configs {
             self.run_checks(&view, &mut open.record, audience, &listeners).await;
             let now = wall_time();
             let is_stop = |transition: &Transition| !matches!(transition, Transition::Advance | Transition::Complete);
-            decide(&open.record.rollout, now - quorum_since.elapsed(), now)
-                .filter(|transition| listeners.late_member.is_none() || is_stop(transition))
+            let decided = decide(&open.record.rollout, now - quorum_since.elapsed(), now);
+            let is_waiting = decided == Some(Transition::Advance) && is_blocked(&view, &open, &listeners, now);
+            let rollout = &mut open.record.rollout;
+            if rollout.state == RolloutState::Running {
+                rollout.cause = is_waiting.then(waiting_cause);
+            } else if rollout.state.is_taken_back() {
+                rollout.unrecovered = find_unrecovered(rollout, now);
+            }
+            decided.filter(|transition| (listeners.late_member.is_none() && !is_waiting) || is_stop(transition))
         };
         // The checks make the record grow, so its author pays for them. Otherwise, replacing the record would earn room.
         let Some(transition) = transition else {

@@ -244,7 +244,9 @@ fn pause_without_signal() -> Transition {
 }
 
 fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) -> Option<Transition> {
-    let started_at = rollout.stages.get(rollout.stage)?.started_at?;
+    let Some(started_at) = rollout.stage_started_at() else {
+        return Some(Transition::Advance);
+    };
     let disappearances = |one: &WatchedInstance| Checks(&one.checks).disappearances(started_at);
     if canaries(rollout).any(|one| one.was_healthy && disappearances(one) >= MAX_FLAPS) {
         return Some(Transition::Pause(message!(
@@ -405,6 +407,7 @@ pub(super) mod tests {
             canary_requests: RequestCounts::default(),
             canary_query: Vec::new(),
             baseline_query: Vec::new(),
+            unrecovered: None,
             added_keys: Vec::new(),
         }
     }

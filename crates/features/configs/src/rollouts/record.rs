@@ -80,23 +80,39 @@ pub(super) fn stored_rollouts<'r>(
         .collect()
 }
 
+/// The rollouts of a namespace that are running or paused, according to their records.
+pub(super) fn active_rollouts(records: &Records, namespace: &NamespaceId) -> Vec<Rollout> {
+    let stored = stored_rollouts(records, Some(namespace)).into_iter();
+    let read =
+        stored.filter_map(|(id, record)| RolloutRecord::from_bytes(&[&id.namespace, record.name], record.data).ok());
+    read.map(|record| record.rollout)
+        .filter(|rollout| rollout.state.is_active())
+        .collect()
+}
+
 /// The state of a config's latest rollout.
 pub(crate) fn rollout_state(view: &View, id: &ConfigId) -> Result<Option<RolloutState>, CatalogError> {
     Ok(OpenRollout::read(view, id)?.map(|open| open.current().state))
 }
 
-/// The rollouts in the view that need an operator: those that are paused or were just rolled back.
+/// The rollouts in the view that need an operator: those that are paused, were just rolled back, or have left a canary broken.
 pub fn stopped_rollouts(view: &View, namespace: Option<&NamespaceId>, now: Timestamp) -> Vec<Rollout> {
-    let with_release = view.configs_with_canary_release(namespace.map(NamespaceId::as_str));
     let mut stopped = Vec::new();
     for (id, record) in stored_rollouts(view.records(), namespace) {
-        let is_recent = now - record.changed_at < ROLLBACK_NOTICE;
-        if (is_recent || with_release.contains(&id))
+        // Reading the config costs more than reading the record.
+        let stored = RolloutRecord::from_bytes(&[&id.namespace, record.name], record.data);
+        if stored
+            .is_ok_and(|stored| stored.rollout.state.is_taken_back() || stored.rollout.state == RolloutState::Paused)
             && let Ok(Some(open)) = OpenRollout::read(view, &id)
         {
             let rollout = open.current();
-            let is_unfixed = rollout.state == RolloutState::RolledBack && open.config.changed == open.record.base;
-            if is_unfixed || rollout.state == RolloutState::Paused {
+            let is_unfixed = rollout.state == RolloutState::RolledBack
+                && open.config.changed == open.record.base
+                && now - rollout.since < ROLLBACK_NOTICE;
+            if is_unfixed
+                || rollout.state == RolloutState::Paused
+                || rollout.unrecovered.iter().flatten().next().is_some()
+            {
                 stopped.push(rollout);
             }
         }

@@ -8,6 +8,7 @@ use orana_core::Timestamp;
 use orana_wire::nacos::content_md5;
 
 use super::error_ratio::restart_count;
+use super::neighbors::Neighbors;
 
 /// The share of a service's watched instances that become canaries before the last stage. The rest is its baseline.
 const WATCHED_CANARY_PERCENT: usize = 60;
@@ -47,7 +48,12 @@ pub(super) fn extend_plan(rollout: &mut Rollout, instances: usize) {
 
 /// Healthy hosts with traffic come first, because only their failure shows that the change is bad. Each service gets its
 /// first canary before another one gets its second.
-fn candidates(rollout: &Rollout, audience: &StageAudience, listening: &BTreeSet<String>) -> Candidates {
+fn candidates(
+    rollout: &Rollout,
+    audience: &StageAudience,
+    listening: &BTreeSet<String>,
+    neighbors: &Neighbors,
+) -> Candidates {
     let mut by_service: BTreeMap<_, Vec<&String>> = BTreeMap::new();
     let mut unsuitable = Vec::new();
     for instance in &rollout.instances {
@@ -64,7 +70,9 @@ fn candidates(rollout: &Rollout, audience: &StageAudience, listening: &BTreeSet<
     let mut further = Vec::new();
     let mut reserved = Vec::new();
     let mut last = Vec::new();
-    for hosts in by_service.values() {
+    unsuitable.sort_by_key(|host| neighbors.taken.contains(*host));
+    for hosts in by_service.values_mut() {
+        hosts.sort_by_key(|host| neighbors.taken.contains(*host));
         let canaries = hosts.iter().filter(|host| audience.includes(host)).count();
         for (number, host) in (canaries + 1..).zip(hosts.iter().filter(|host| !audience.includes(host))) {
             let percent = number * 100 / hosts.len();
@@ -107,20 +115,32 @@ fn candidates(rollout: &Rollout, audience: &StageAudience, listening: &BTreeSet<
     }
 }
 
+/// The rollout and its audience in the next stage, which is the first one if none has started.
+pub(super) fn next_stage(
+    rollout: &Rollout,
+    audience: &StageAudience,
+    listening: &BTreeSet<String>,
+    neighbors: &Neighbors,
+    now: Timestamp,
+) -> (Rollout, StageAudience) {
+    let (mut rollout, mut audience) = (rollout.clone(), audience.clone());
+    rollout.stage += usize::from(rollout.stage_started_at().is_some());
+    enter_stage(&mut rollout, &mut audience, listening, neighbors, now);
+    (rollout, audience)
+}
+
 /// Starts the bake time of `rollout.stage`, and adds canaries to `audience` until the stage has enough. No host ever
 /// leaves the audience, so one that is only reconnecting keeps its version.
 pub(super) fn enter_stage(
     rollout: &mut Rollout,
     audience: &mut StageAudience,
     listening: &BTreeSet<String>,
+    neighbors: &Neighbors,
     now: Timestamp,
 ) {
     rollout.instances.retain(|one| listening.contains(&one.host));
     // The requests before a pause may be those of an outage.
-    let is_resumed = rollout
-        .stages
-        .get(rollout.stage)
-        .is_some_and(|stage| stage.started_at.is_some());
+    let is_resumed = rollout.stage_started_at().is_some();
     for instance in &mut rollout.instances {
         if let Some(requests) = &mut instance.requests {
             restart_count(requests, !is_resumed && instance.canary_since.is_none());
@@ -135,7 +155,7 @@ pub(super) fn enter_stage(
     if rollout.stage > 0 && rollout.stage + 1 == rollout.stages.len() {
         audience.addresses = None;
     } else {
-        let candidates = candidates(rollout, audience, listening);
+        let candidates = candidates(rollout, audience, listening, neighbors);
         let canaries = count_canaries(audience);
         let size = match rollout.stage {
             0 => 1,
@@ -198,7 +218,7 @@ mod tests {
             };
             for stage in 0..2 {
                 rollout.stage = stage;
-                enter_stage(&mut rollout, &mut audience, &listening, at(10));
+                enter_stage(&mut rollout, &mut audience, &listening, &Neighbors::default(), at(10));
             }
             let canaries = rollout.instances.iter().filter(|one| one.canary_since.is_some());
             let count = |group| canaries.clone().filter(|one| one.service_group == Some(group)).count();
@@ -219,16 +239,16 @@ mod tests {
         };
         let hosts = |audience: &StageAudience| Vec::from_iter(audience.addresses.clone().unwrap_or_default()).join(" ");
 
-        enter_stage(&mut rollout, &mut audience, &listening, at(10));
+        enter_stage(&mut rollout, &mut audience, &listening, &Neighbors::default(), at(10));
         assert_eq!(hosts(&audience), "b1");
 
         listening.remove("b1");
-        enter_stage(&mut rollout, &mut audience, &listening, at(20));
+        enter_stage(&mut rollout, &mut audience, &listening, &Neighbors::default(), at(20));
         assert_eq!(hosts(&audience), "b1 b2");
         assert_eq!(rollout.stages[0].instances, 1);
 
         rollout.stage = 2;
-        enter_stage(&mut rollout, &mut audience, &listening, at(30));
+        enter_stage(&mut rollout, &mut audience, &listening, &Neighbors::default(), at(30));
         assert!(audience.includes("any other host"));
         assert!(rollout.instances.iter().all(|one| one.canary_since.is_some()));
     }

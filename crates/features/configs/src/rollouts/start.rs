@@ -10,7 +10,7 @@ use orana_api::rollouts::{
 };
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{
-    Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, StageAudience, View, is_config_of,
+    Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, Records, StageAudience, View, is_config_of,
 };
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_core::{NamespaceId, Revision};
@@ -18,18 +18,19 @@ use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::lookup::may_read_details;
 use orana_kernel::masking::sees_config_secrets;
 use orana_member::wall_time;
-use orana_state::ServiceDirectory;
 use orana_state::audit::AuditNote;
+use orana_state::{RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult, shorten};
 use orana_wire::nacos::content_md5;
 
 use super::checks::evidence_of;
 use super::decision::has_signal;
 use super::listeners::{Participant, StageableListeners};
+use super::neighbors::{Neighbors, claim_choice, waiting_cause};
 use super::policy::namespace_policy;
 use super::record::{OpenRollout, RolloutRecord};
 use super::request_counts::metrics_sources;
-use super::stages::{enter_stage, plan_stages};
+use super::stages::{next_stage, plan_stages};
 use super::transition::describe_step;
 use crate::Configs;
 use crate::canary::{check_no_rollout, open_release};
@@ -229,9 +230,29 @@ fn new_record(
             canary_requests: RequestCounts::default(),
             canary_query: Vec::new(),
             baseline_query: Vec::new(),
+            unrecovered: None,
             added_keys,
         },
     })
+}
+
+/// Returns the first audience, which stays `empty` while the rollout has to wait for another one.
+fn enter_first_stage(
+    rollout: &mut Rollout,
+    empty: StageAudience,
+    listeners: &StageableListeners,
+    records: &Records,
+) -> StageAudience {
+    rollout.since = wall_time();
+    let neighbors = Neighbors::read(records, rollout, rollout.since);
+    let (started, audience) = next_stage(rollout, &empty, &listeners.hosts, &neighbors, rollout.since);
+    if neighbors.block(&empty, &audience) {
+        rollout.cause = Some(waiting_cause());
+        return empty;
+    }
+    *rollout = started;
+    rollout.judged_by = evidence_of(rollout);
+    audience
 }
 
 impl Configs {
@@ -265,7 +286,7 @@ impl Configs {
 
         let is_dry_run = request.dry_run;
         let mut record = new_record(&view, caller, request, &write, owner, &listeners)?;
-        let mut audience = StageAudience {
+        let audience = StageAudience {
             base: record.base,
             addresses: Some(BTreeSet::new()),
         };
@@ -276,10 +297,10 @@ impl Configs {
             change.warnings.push(warning.to_string());
             change.validation_warnings.push(warning);
         }
-        let rollout = &mut record.rollout;
-        rollout.since = wall_time();
-        enter_stage(rollout, &mut audience, &listeners.hosts, rollout.since);
-        rollout.judged_by = evidence_of(rollout);
+        // The probes have taken a while, so this view has the rollouts that have started meanwhile.
+        let everything = self.kernel.unrestricted_view(Exception::RolloutOwner).await?;
+        let audience = enter_first_stage(&mut record.rollout, audience, &listeners, everything.records());
+        let choice = claim_choice(everything.records(), &id.namespace);
         let previous = OpenRollout::read(&view, &id)?;
         let open = OpenRollout {
             config,
@@ -299,7 +320,7 @@ impl Configs {
                         .map_or(Revision(0), |release| release.changed),
                 ),
             };
-            change.revision = self.write_first_stage(&view, caller, &open, &release).await?;
+            change.revision = self.write_first_stage(&view, caller, &open, &release, choice).await?;
             if let Err(error) = self.discard_draft(caller, &id).await {
                 tracing::debug!(%error, "a rollout has started, but its draft could not be deleted");
             }
@@ -342,6 +363,7 @@ impl Configs {
         caller: &Caller,
         open: &OpenRollout,
         release: &ConfigWrite,
+        choice: RecordWrite,
     ) -> ApiResult<Revision> {
         let rollout = &open.record.rollout;
         let event = AuditEvent::RolloutChanged {
@@ -351,7 +373,7 @@ impl Configs {
         let reason = rollout.reason.clone().unwrap_or_else(|| describe_step(rollout));
         let mut plan = ConfigPlan::default();
         view.plan_write(&mut plan, release)?;
-        plan.change.records.push(open.write());
+        plan.change.records.extend([open.write(), choice]);
         self.kernel
             .commit_configs(caller, AuditNote::new(event, Some(&reason)), plan)
             .await

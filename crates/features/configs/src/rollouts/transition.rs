@@ -3,15 +3,16 @@
 
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{Message, message};
-use orana_catalog::{Audience, CanaryRelease, Config, ConfigPlan, ConfigWrite, StageAudience, View};
+use orana_catalog::{Audience, CanaryRelease, Config, ConfigPlan, ConfigWrite, Records, StageAudience, View};
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_transport::ApiResult;
 
 use super::listeners::{Participant, StageableListeners};
+use super::neighbors::{Neighbors, claim_choice};
 use super::record::OpenRollout;
-use super::stages::enter_stage;
+use super::stages::{enter_stage, next_stage};
 use crate::planned_change::{PlannedChange, PlannedWrite};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -29,7 +30,7 @@ pub(super) enum Transition {
 impl Transition {
     /// What follows the current stage.
     pub(super) fn next_stage(rollout: &Rollout) -> Transition {
-        if rollout.stage + 1 < rollout.stages.len() {
+        if rollout.stage + 1 < rollout.stages.len() || rollout.stage_started_at().is_none() {
             Transition::Advance
         } else {
             Transition::Complete
@@ -62,7 +63,12 @@ fn rewrite(config: &Config, release: &CanaryRelease, audience: Option<StageAudie
 }
 
 /// Updates the record in `open`, and returns the writes.
-fn plan_transition(open: &mut OpenRollout, transition: Transition, listeners: &StageableListeners) -> PlannedChange {
+fn plan_transition(
+    records: &Records,
+    open: &mut OpenRollout,
+    transition: Transition,
+    listeners: &StageableListeners,
+) -> PlannedChange {
     let now = wall_time();
     let current = open.current();
     let config = &open.config;
@@ -78,13 +84,18 @@ fn plan_transition(open: &mut OpenRollout, transition: Transition, listeners: &S
     match (&transition, config.staged()) {
         (Transition::Pause(_), _) => {}
         (Transition::Advance | Transition::Resume, Some((release, previous))) => {
-            let mut audience = previous.clone();
-            rollout.stage += usize::from(transition == Transition::Advance);
             // Another account may still listen at the host of a participant that has left.
             rollout
                 .instances
                 .retain(|one| listeners.reports.contains_key(&Participant::of(one)));
-            enter_stage(rollout, &mut audience, &listeners.hosts, now);
+            let neighbors = Neighbors::read(records, rollout, now);
+            let mut audience = previous.clone();
+            if transition == Transition::Advance {
+                (*rollout, audience) = next_stage(rollout, previous, &listeners.hosts, &neighbors, now);
+            } else {
+                enter_stage(rollout, &mut audience, &listeners.hosts, &neighbors, now);
+            }
+            change.records.push(claim_choice(records, &config.id.namespace));
             if audience != *previous {
                 change.canary_writes.push(rewrite(config, release, Some(audience)));
             }
@@ -153,7 +164,7 @@ impl PlannedTransition {
         listeners: &StageableListeners,
         reason: Option<&str>,
     ) -> ApiResult<PlannedTransition> {
-        let change = plan_transition(&mut open, transition, listeners);
+        let change = plan_transition(view.records(), &mut open, transition, listeners);
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, view)?;
         let rollout = open.record.rollout;

@@ -483,8 +483,9 @@ fn of_error_jump(jump: &ErrorJump) -> ReportedFinding {
 
 fn of_rollout(rollout: &Rollout) -> ReportedFinding {
     let config = rollout.config.clone();
-    let finding = match rollout.state {
-        RolloutState::Paused => Finding::RolloutPaused { config },
+    let finding = match (rollout.state, rollout.unrecovered.clone()) {
+        (RolloutState::Paused, _) => Finding::RolloutPaused { config },
+        (_, Some(hosts)) if !hosts.is_empty() => Finding::CanaryNotRecovered { config, hosts },
         _ => Finding::RolloutRolledBack { config },
     };
     ReportedFinding {

@@ -31,7 +31,7 @@ pub enum Exception {
     CallReports,
     /// Keeps one table of config attributes for all callers. Its rows are filtered before they are searched.
     ConfigTable,
-    /// Finds the application that owns a config under rollout. The result is stored, and never shown.
+    /// Finds the application that owns a config under rollout, and the canaries of other rollouts. Neither is shown.
     RolloutOwner,
     /// Reads the reports on the clients of all members. Each subject is resolved through the caller's view.
     ClientReports,

@@ -123,6 +123,8 @@ areas! {
     RolloutPolicies = "rollout-policies",
     /// Probe policies with their credentials, keyed like readiness gates.
     ProbePolicies = "probe-policies",
+    /// When a rollout last chose canaries, by namespace.
+    CanaryChoices = "canary-choices",
 }
 
 /// Which memory limit applies to a record write.
@@ -151,6 +153,7 @@ impl Area {
                 | Area::WebhookDeliveries
                 | Area::ReadinessGates
                 | Area::Rollouts
+                | Area::CanaryChoices
                 | Area::RolloutPolicies
                 | Area::ProbePolicies
         )
@@ -190,6 +193,7 @@ impl Area {
             | Area::Accounts
             | Area::SiteLinks
             | Area::Rollouts
+            | Area::CanaryChoices
             | Area::Webhooks
             | Area::WebhookProgress
             | Area::WebhookDeliveries

@@ -6,6 +6,7 @@ use orana_api::rollouts::{
     CheckResult, CheckSpan, DEFAULT_PERCENT, Evidence, GetRollout, Rollout, RolloutPolicy, RolloutState,
     WatchedInstance,
 };
+use orana_member::wall_time;
 
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
@@ -15,6 +16,8 @@ use crate::terminal::table_cell::{TableCell, row};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The rollout outlasts a restart of the cluster, so the wait should too.
 const MAX_OUTAGE: Duration = Duration::from_mins(5);
+/// The server checks the canaries for this long after a rollback.
+const MAX_RECOVERY_WAIT: Duration = Duration::from_mins(1);
 
 fn describe_result(result: Option<CheckResult>) -> &'static str {
     match result {
@@ -112,6 +115,7 @@ pub(super) fn summary(rollout: &Rollout) -> String {
     let stage = format!("stage {} of {}", rollout.stage + 1, rollout.stages.len());
     let cause = rollout.cause.as_ref().map(ToString::to_string).unwrap_or_default();
     let mut parts = vec![match rollout.state {
+        RolloutState::Running if rollout.cause.is_some() => format!("{name} is in {stage}: {cause}"),
         RolloutState::Running => format!("{name} is in {stage} until {}", rollout.bake_ends_at().text()),
         RolloutState::Paused => format!("{name} is paused in {stage}: {cause}"),
         RolloutState::Completed => format!("{name} has completed"),
@@ -129,6 +133,8 @@ pub(super) fn summary(rollout: &Rollout) -> String {
     if rollout.state == RolloutState::Paused {
         parts.push("continue with `orana rollout resume`, `promote` or `abort`".to_owned());
     }
+    let unrecovered = rollout.unrecovered.iter().flatten();
+    parts.extend(unrecovered.map(|host| format!("canary {host} has not recovered; restart it")));
     if rollout.state.is_taken_back() {
         parts.push(
             "the canaries have the previous content again, but anything they did with the new one remains".to_owned(),
@@ -204,7 +210,13 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
     )
 }
 
-/// Prints each change until the rollout is no longer running. Fails unless it has completed.
+fn is_recovering(rollout: &Rollout) -> bool {
+    let is_recent = wall_time() - rollout.since < MAX_RECOVERY_WAIT;
+    rollout.state.is_taken_back() && rollout.unrecovered.is_none() && !rollout.instances.is_empty() && is_recent
+}
+
+/// Prints each change until the rollout has stopped, and it is known whether its canaries have recovered. Fails unless
+/// it has completed.
 pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> Result<(), CommandError> {
     let question = GetRollout {
         config: rollout.config.clone(),
@@ -212,7 +224,7 @@ pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> R
     };
     let mut shown = String::new();
     let mut answered_at = Instant::now();
-    while rollout.state == RolloutState::Running {
+    while rollout.state == RolloutState::Running || is_recovering(&rollout) {
         let progress = summary(&rollout);
         if progress != shown {
             print::note(&progress);
@@ -225,7 +237,9 @@ pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> R
             response => response?.rollout,
         };
         answered_at = Instant::now();
-        if latest.id > rollout.id {
+        if latest.id > rollout.id && is_recovering(&rollout) {
+            break;
+        } else if latest.id > rollout.id {
             let message = "the rollout has ended and another one has started; see `orana config history`";
             return Err(CommandError::new(FailureKind::Failed, message));
         }

@@ -255,7 +255,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
             .map(|diff| request.diff_table(diff, request.say("changes-before"), request.say("rollouts-new-content"))),
         start: starts.min().unwrap_or(rollout.since),
         end: match rollout.state {
-            state if state.is_active() => request.now,
+            state if state.is_active() || rollout.unrecovered.iter().flatten().next().is_some() => request.now,
             state if state.is_taken_back() => request.now.min(rollout.since + RECOVERY_WATCH),
             _ => rollout.since,
         },

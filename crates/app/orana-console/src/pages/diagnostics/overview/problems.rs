@@ -201,9 +201,12 @@ fn destination(request: &PageRequest, problem: &ReportedFinding) -> Destination 
         (Finding::ClientReconnecting { .. }, _) => ("clients", "events", search("/events")),
         (Finding::StrayNamespace { name, .. }, _) => ("alert", "services", Link::new("/services").in_namespace(name)),
         (Finding::CanaryRelease { config }, _) => ("canary", "release", Link::config(config).segment("canary")),
-        (Finding::RolloutPaused { config } | Finding::RolloutRolledBack { config }, _) => {
-            ("canary", "rollout", Link::config(config).segment("rollout"))
-        }
+        (
+            Finding::RolloutPaused { config }
+            | Finding::RolloutRolledBack { config }
+            | Finding::CanaryNotRecovered { config, .. },
+            _,
+        ) => ("canary", "rollout", Link::config(config).segment("rollout")),
         (Finding::WebhookFailing { .. }, _) => ("alert", "webhooks", page("/webhooks")),
         (Finding::NoAdministrator { .. }, _) => ("key", "setup", Link::new("/setup").with("next", request.here())),
         (_, Some(Subject::Service(id))) => ("alert", "service", Link::service(id)),
