@@ -122,13 +122,14 @@ fn an_encrypted_canary_is_promoted_in_one_change_and_appears_in_the_history() {
         let nacos = AdminClient::new(cluster.ports[0].nacos);
         publish(&nacos, "content=old&encryptedDataKey=old-key&desc=limits")?;
         publish(&nacos, "content=new&encryptedDataKey=new-key&betaIps=10.1.0.1")?;
-        api.expect(
-            200,
-            &format!("PUT /v1/{CONFIG}/canary?addresses=10.1.0.1,10.1.0.2"),
-            "new",
-        )?;
+        api.start_canary(200, CONFIG, "10.1.0.1,10.1.0.2", "new")?;
 
-        let change = api.expect(200, &format!("POST /v1/{CONFIG}/canary/promote"), "{}")?;
+        let promoted = api.expect(
+            200,
+            &format!("PATCH /v1/{CONFIG}/rollout"),
+            json!({"action": "promote"}),
+        )?;
+        let change = promoted["change"].clone();
         ensure_fields(&change, json!({"warnings": []}))?;
         ensure_stored(
             &nacos,
@@ -162,18 +163,26 @@ fn a_promotion_is_rejected_if_the_canary_or_the_config_has_changed() {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
         let nacos = AdminClient::new(cluster.ports[0].nacos);
-        let promote = format!("POST /v1/{CONFIG}/canary/promote");
+        let promote = format!("PATCH /v1/{CONFIG}/rollout");
         publish(&nacos, "content=stable")?;
-        api.expect(404, &promote, "{}")?;
+        api.expect(404, &promote, json!({"action": "promote"}))?;
 
         publish(&nacos, "content=first&betaIps=10.1.0.1")?;
-        let reviewed = api.get(CONFIG)?;
+        let reviewed = api.get("rollouts")?;
+        ensure_fields(
+            &reviewed,
+            json!({"rollouts": [{"state": "running", "audience": {"addresses": ["10.1.0.1"]}}]}),
+        )?;
         publish(&nacos, "content=second&betaIps=10.1.0.1")?;
-        api.expect(412, &promote, json!({"canary_etag": reviewed["canary"]["etag"]}))?;
+        api.expect(
+            409,
+            &promote,
+            json!({"action": "promote", "id": reviewed["rollouts"][0]["id"]}),
+        )?;
 
         publish(&nacos, "content=hotfix&desc=later")?;
-        api.expect(409, &promote, "{}")?;
-        api.expect(200, &promote, json!({"if_match": "*"}))?;
+        api.expect(409, &promote, json!({"action": "promote"}))?;
+        api.expect(200, &promote, json!({"action": "promote", "if_match": "*"}))?;
         ensure_stored(&nacos, json!({"content": "second", "desc": "later"}))
     });
 }

@@ -53,7 +53,7 @@ fn one_of_two_spring_cloud_instances_gets_a_text_first_and_fewer_calls() {
 
         reader.shell.run_all(&weights)?;
         // The answers of the two instances must differ.
-        reader.run_line("echo 'shop.greeting: New' | orana config canary start shop.yaml -f - --label zone=canary")?;
+        reader.run_line("echo 'shop.greeting: New' | orana config put shop.yaml -f - --canary zone=canary")?;
         wait_for_small_share(&mut reader, "10.0.0.5:8080/relay", "New")
     });
 }

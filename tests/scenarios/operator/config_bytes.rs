@@ -114,7 +114,7 @@ fn put_clone_export_and_import_keep_every_byte() {
         fs::write(operator.directory.join("file"), LATIN_1)?;
         operator.ensure_rejected("config put G/a --file file")?;
         operator.run("config put G/a --file file --yes")?;
-        operator.ensure_rejected("config canary start G/a --file file --address 10.0.0.1 --yes")?;
+        operator.ensure_rejected("config put G/a --file file --canary 10.0.0.1 --yes")?;
 
         // Other namespaces store their configs in JSON records.
         operator

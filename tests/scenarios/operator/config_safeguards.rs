@@ -40,7 +40,7 @@ fn no_command_ends_or_overtakes_a_canary_release_without_saying_so() {
     run_scenario("safeguards-canary", 0, |scenario| {
         let cluster = ProtocolCluster::start(scenario, 1, &[])?;
         let api = AdminClient::new(cluster.ports[0].http);
-        let release = || api.expect(200, &format!("PUT /v1/{CONFIG}/canary?addresses=10.1.0.1"), "a=gray");
+        let release = || api.start_canary(200, CONFIG, "10.1.0.1", "a=gray");
         let created = write(&api, "a=1")?;
         let changed = write(&api, "a=2")?;
         release()?;
@@ -60,7 +60,7 @@ fn no_command_ends_or_overtakes_a_canary_release_without_saying_so() {
             ensure_outcome(&api, command, 1, "ends the canary release")?;
             ensure_fields(&api.get(CONFIG)?, json!({"content": "a=1", "canary_content": "a=gray"}))?;
             ensure_outcome(&api, &format!("{command} --yes"), 0, "ends the canary release")?;
-            api.expect(404, &format!("DELETE /v1/{CONFIG}/canary"), "")?;
+            api.expect(409, &format!("PATCH /v1/{CONFIG}/rollout"), json!({"action": "abort"}))?;
         }
         api.expect(404, &format!("GET /v1/{CONFIG}"), "")?;
 
@@ -135,10 +135,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
             let put = format!("config put {name} --file {}", file.display());
             let import = format!("config import {} --policy overwrite", directory.display());
             let rollback = format!("config rollback {name} 2");
-            let canary = format!(
-                "config canary start {name} --address 10.1.0.1 --file {}",
-                file.display()
-            );
+            let canary = format!("config put {name} --canary 10.1.0.1 --file {}", file.display());
             let path = format!("configs/public/{name}");
             for (command, field) in [
                 (&put, "content"),
@@ -154,7 +151,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
                 ensure_outcome(&api, &format!("{command} --yes"), 0, "line 1")?;
                 ensure!(api.get(&path)?[field] == invalid, "{command}");
             }
-            api.command(&format!("config canary promote {name} --yes"))?;
+            api.command(&format!("rollout promote {name} --yes"))?;
             ensure_fields(&api.get(&path)?, json!({"content": invalid}))?;
         }
 

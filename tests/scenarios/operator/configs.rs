@@ -71,15 +71,19 @@ fn a_canary_release_reaches_the_listeners_that_an_operator_has_chosen() {
             Listener::start(ports.nacos, "10.1.0.1", "east")?,
             Listener::start(ports.nacos, "10.1.0.2", "canary")?,
         ];
-        let release =
-            |selector: &str, text: &str| api.expect(200, &format!("PUT /v1/{CONFIG}/canary?{selector}"), text);
+        let release = |audience: &str, text: &str| api.start_canary(200, CONFIG, audience, text);
+        let start = format!("POST /v1/{CONFIG}/rollout");
 
-        release("addresses=10.1.0.1&dry_run=true", "a: 2")?;
+        api.expect(
+            200,
+            &start,
+            json!({"content": "a: 2", "audience": {"addresses": ["10.1.0.1"]}, "dry_run": true}),
+        )?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
-        let started = release("addresses=10.1.0.1", "a: 2")?;
+        let started = release("10.1.0.1", "a: 2")?;
         ensure_fields(
             &started,
-            json!({"validation_warnings": [], "receivers": [{"reported_address": "10.1.0.1"}]}),
+            json!({"change": {"validation_warnings": []}, "rollout": {"judged_by": "operator"}, "receivers": [{"reported_address": "10.1.0.1"}]}),
         )?;
         let counts = |expected| {
             let list = api.get("configs?details=true")?;
@@ -94,29 +98,38 @@ fn a_canary_release_reaches_the_listeners_that_an_operator_has_chosen() {
         let mut rows = shown["listeners"].as_array().context("no listeners")?.iter();
         let second = rows.find(|row| row["labels"] == json!(["zone=canary"]));
         let connection = second.and_then(|row| row["address"].as_str()).context("no address")?;
-        release(&format!("addresses={connection}"), "a: 3")?;
+        release(connection, "a: 3")?;
         ensure_texts(&listeners, &["a: 1", "a: 3"])?;
 
-        release("label=zone%3Deast", "a: 4")?;
+        release("zone=east", "a: 4")?;
         ensure_texts(&listeners, &["a: 4", "a: 1"])?;
         ensure_fields(
             &api.get(CONFIG)?,
             json!({"canary": {"label": "zone=east"}, "canary_content": "a: 4"}),
         )?;
-        for selector in ["label=zone%3Dwest", "addresses=10.9.9.9"] {
-            let unmatched = json!({"validation_warnings": [{"code": "canary-unmatched"}], "receivers": []});
+        for selector in ["zone=west", "10.9.9.9"] {
+            let unmatched = json!({"change": {"validation_warnings": [{"code": "canary-unmatched"}]}, "receivers": []});
             ensure_fields(&release(selector, "a: 5")?, unmatched)?;
         }
-        for selector in ["", "label=zone", "label=a%3Db&addresses=10.1.0.1"] {
-            api.expect(422, &format!("PUT /v1/{CONFIG}/canary?{selector}"), "a: 5")?;
+        for audience in [
+            json!({}),
+            json!({"label": "zone"}),
+            json!({"label": "a=b", "addresses": ["10.1.0.1"]}),
+        ] {
+            api.expect(422, &start, json!({"content": "a: 5", "audience": audience}))?;
         }
+        api.expect(409, &format!("PATCH /v1/{CONFIG}/rollout"), json!({"action": "pause"}))?;
 
-        release("label=zone%3Dcanary", "a: 6")?;
-        api.expect(200, &format!("DELETE /v1/{CONFIG}/canary"), "")?;
+        release("zone=canary", "a: 6")?;
+        api.expect(200, &format!("PATCH /v1/{CONFIG}/rollout"), json!({"action": "abort"}))?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
-        release("label=zone%3Dcanary", "a: 7")?;
+        release("zone=canary", "a: 7")?;
         api.expect(200, &format!("PUT /v1/{CONFIG}?if_match=*"), "a: 8")?;
         ensure_texts(&listeners, &["a: 8", "a: 8"])?;
+        ensure_fields(
+            &api.get("rollouts")?,
+            json!({"rollouts": [{"state": "superseded", "audience": {"label": "zone=canary"}}]}),
+        )?;
         ensure!(api.get("configs")?["configs"][0]["canary_since"].is_null());
         Ok(())
     });

@@ -462,7 +462,7 @@ fn operators_see_and_can_end_a_canary_release_that_has_no_config() {
         let Registry { api, nacos, .. } = &Registry::start(scenario, &[])?;
         let config = "/nacos/v1/cs/configs?group=G&dataId=cart";
         nacos.expect(200, &format!("POST {config}&content=all"), "")?;
-        api.expect(422, "PUT /v1/configs/public/G/cart/canary?addresses=nonsense", "some")?;
+        api.start_canary(422, "configs/public/G/cart", "nonsense", "some")?;
         nacos.expect(200, &format!("DELETE {config}"), "")?;
         nacos.expect(200, &format!("POST {config}&content=some&betaIps=127.0.0.1"), "")?;
 

@@ -6,8 +6,7 @@ mod rollouts;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
@@ -24,21 +23,58 @@ const SETTINGS: &[(&str, &str)] = &[("health-check-networks", "127.0.0.0/8"), ("
 /// In place of a status: the endpoint accepts connections and never responds.
 const HANGS: u16 = 0;
 
-/// An instance of `order` on its own loopback address, whose HTTP port answers every request with one status.
+/// `monitor:secret` for basic authentication.
+const AUTHORIZATION: &str = "Basic bW9uaXRvcjpzZWNyZXQ=";
+
+/// An instance of `order` on its own loopback address.
 struct Pod {
     address: SocketAddr,
-    status: Arc<AtomicU16>,
+    actuator: Arc<Mutex<Actuator>>,
     naming: NacosConnection,
 }
 
-fn serve_status(listener: &TcpListener, status: &Arc<AtomicU16>) {
+/// What the HTTP port of a pod responds.
+#[derive(Default)]
+struct Actuator {
+    status: u16,
+    /// Whether it is below the context path `/shop`, and needs [`AUTHORIZATION`].
+    is_protected: bool,
+    has_seen_credentials: bool,
+    /// The requests that have succeeded and failed, if it exposes them.
+    counters: Option<[u64; 2]>,
+}
+
+impl Actuator {
+    fn respond(&mut self, request: &str) -> (u16, String) {
+        let path = request.split(' ').nth(1).unwrap_or_default();
+        self.has_seen_credentials |= request.contains(AUTHORIZATION);
+        let line = |status, count| format!("http_server_requests_seconds_count{{status=\"{status}\"}} {count}\n");
+        match self.counters {
+            _ if self.is_protected && !path.starts_with("/shop/") => (404, String::new()),
+            _ if self.is_protected && !request.contains(AUTHORIZATION) => (401, String::new()),
+            Some([ok, failed]) if path.ends_with("/prometheus") => (200, line(200, ok) + &line(500, failed)),
+            _ => (self.status, String::new()),
+        }
+    }
+}
+
+fn serve(listener: &TcpListener, actuator: &Mutex<Actuator>) {
     let mut hanging = Vec::new();
     for mut client in listener.incoming().flatten() {
-        match status.load(Ordering::Relaxed) {
-            HANGS => hanging.push(client),
-            status => {
-                let _ = client.read(&mut [0; 1_024]);
-                let _ = write!(client, "HTTP/1.1 {status} -\r\ncontent-length: 0\r\n\r\n");
+        let mut request = [0; 1_024];
+        let length = client.read(&mut request).unwrap_or_default();
+        match actuator
+            .lock()
+            .unwrap()
+            .respond(&String::from_utf8_lossy(&request[..length]))
+        {
+            (HANGS, _) => hanging.push(client),
+            (status, body) => {
+                _ = write!(
+                    client,
+                    "HTTP/1.1 {status} -\r\ncontent-length: {}\r\n\r\n{body}",
+                    body.len()
+                )
             }
         }
     }
@@ -46,21 +82,32 @@ fn serve_status(listener: &TcpListener, status: &Arc<AtomicU16>) {
 
 impl Pod {
     fn start(ports: ProtocolPorts, number: u8, status: u16) -> Result<Pod> {
+        Pod::start_with(
+            ports,
+            number,
+            Actuator {
+                status,
+                ..Actuator::default()
+            },
+        )
+    }
+
+    fn start_with(ports: ProtocolPorts, number: u8, actuator: Actuator) -> Result<Pod> {
         let listener = TcpListener::bind((Ipv4Addr::new(127, 0, 56, number), 0))?;
         let address = listener.local_addr()?;
         let pod = Pod {
             address,
-            status: Arc::new(status.into()),
+            actuator: Arc::new(actuator.into()),
             naming: NacosConnection::open_as(ports.nacos, &address.ip().to_string(), &[])?,
         };
-        let status = pod.status.clone();
-        thread::spawn(move || serve_status(&listener, &status));
+        let actuator = pod.actuator.clone();
+        thread::spawn(move || serve(&listener, &actuator));
         pod.send(RegisterOp::RegisterInstance)?;
         Ok(pod)
     }
 
     fn answer_with(&self, status: u16) {
-        self.status.store(status, Ordering::Relaxed);
+        self.actuator.lock().unwrap().status = status;
     }
 
     fn send(&self, operation: RegisterOp) -> Result<()> {

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use orana_core::percent;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::TestServer;
 use crate::clients::http;
@@ -64,6 +64,20 @@ impl AdminClient {
     /// Reads a path below `/v1/`.
     pub fn get(&self, path: &str) -> Result<Value> {
         self.expect(200, &format!("GET /v1/{path}"), "")
+    }
+
+    /// Starts a manual stage for the config at `path` below `/v1`. `audience` is an address or a label.
+    ///
+    /// # Errors
+    /// If the response has another status than `expected`.
+    pub fn start_canary(&self, expected: u16, path: &str, audience: &str, content: &str) -> Result<Value> {
+        let audience = if audience.contains('=') {
+            json!({"label": audience})
+        } else {
+            json!({"addresses": [audience]})
+        };
+        let line = format!("POST /v1/{}/rollout", path.trim_start_matches('/'));
+        self.expect(expected, &line, json!({"content": content, "audience": audience}))
     }
 
     /// Runs `orana` with these arguments, which are separated by spaces. Returns its output.

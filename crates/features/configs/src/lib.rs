@@ -4,7 +4,7 @@
 //!  editing.rs, rules.rs, transfer/, undo.rs ─▶ planned_change.rs ─▶ validation.rs ─▶ Kernel::commit_configs
 //! ```
 //!
-//! `canary.rs` and `rollouts/` release a change to some clients first. Applications read and publish configs through the
+//! `rollouts/` gives a change to some clients first, and `canary.rs` shows who has it. Applications read and publish configs through the
 //! catalog, without this crate.
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
@@ -21,7 +21,6 @@ mod expiry;
 mod key_changes;
 mod live_syntax;
 mod planned_change;
-mod promotion;
 mod revisions;
 mod rollouts;
 mod routes;

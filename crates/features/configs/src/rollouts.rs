@@ -1,4 +1,5 @@
-//! Staged rollouts. A rollout is a canary release whose audience grows, plus a record of its progress.
+//! Rollouts. An automatic one is canary content whose audience grows, plus a record of its progress. `manual_stage.rs` has
+//! the one whose audience an operator chooses.
 //!
 //! ```text
 //!  start.rs ─▶ record.rs ◀─ controller.rs, at the leader: checks.rs ─▶ decision.rs ─▶ transition.rs, with stages.rs
@@ -14,6 +15,7 @@ mod controller;
 mod decision;
 mod error_ratio;
 mod listeners;
+mod manual_stage;
 mod neighbors;
 mod policy;
 mod record;
@@ -24,21 +26,27 @@ mod start;
 mod transition;
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::rollouts::{
-    ChangeRollout, GetRollout, ListRollouts, Rollout, RolloutAction, RolloutDetails, RolloutList, RolloutState,
+    ChangeRollout, GetRollout, ListRollouts, Rollout, RolloutAction, RolloutDetails, RolloutList, RolloutResult,
+    RolloutState,
 };
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Access, Audience, ConfigId, View, text_of};
+use orana_catalog::{Access, ConfigId, View, text_of};
+use orana_core::NamespaceId;
 use orana_kernel::Blocking;
 use orana_kernel::masking::{mask_text, sees_config_secrets};
 use orana_transport::{ApiError, ApiResult};
+use orana_wire::nacos::content_md5;
 
-use self::record::{OpenRollout, RolloutRecord, stored_rollouts};
-use self::transition::{PlannedTransition, Transition};
+use self::manual_stage::check_promotion;
+use self::record::{OpenRollout, stored_rollouts};
+use self::transition::{Transition, describe_step, plan_transition};
 use crate::Configs;
+use crate::planned_change::ChangeOptions;
 use crate::versions::unified_diff;
 
 pub(crate) use self::record::rollout_state;
@@ -49,7 +57,7 @@ const MAX_LISTED: usize = 1_000;
 const MAX_ATTEMPTS: usize = 32;
 
 fn open(view: &View, id: &ConfigId) -> ApiResult<OpenRollout> {
-    OpenRollout::read(view, id)?.ok_or_else(|| {
+    OpenRollout::latest(view, id)?.ok_or_else(|| {
         ApiError::not_found(message!(
             UnknownRollout,
             "`{data_id}` has had no rollout in the past week",
@@ -62,11 +70,25 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> ApiResult
     if !rollout.state.is_active() || request.id.is_some_and(|id| id != rollout.id) {
         return Err(ApiError::conflict(message!(
             RolloutEnded,
-            "this rollout of `{data_id}` has ended",
+            "this rollout of `{data_id}` has ended, or was replaced",
             data_id = rollout.config.data_id
         )));
     }
+    let publishes = matches!(request.action, RolloutAction::Promote);
+    if !publishes && (request.revert_after.is_some() || request.if_match.is_some()) {
+        return Err(ApiError::field(
+            "action",
+            "only `promote` takes `revert_after` or `if_match`",
+        ));
+    }
     Ok(match request.action {
+        RolloutAction::Pause | RolloutAction::Resume if rollout.audience.is_some() => {
+            return Err(ApiError::conflict(message!(
+                RolloutIsManual,
+                "the rollout of `{data_id}` has a manual stage, which can only be promoted or aborted",
+                data_id = rollout.config.data_id
+            )));
+        }
         RolloutAction::Pause => Transition::Pause(message!(RolloutPausedByOperator, "an operator paused it")),
         RolloutAction::Resume if rollout.state != RolloutState::Paused => {
             return Err(ApiError::conflict(message!(
@@ -83,9 +105,16 @@ fn requested_transition(rollout: &Rollout, request: &ChangeRollout) -> ApiResult
 }
 
 /// The content before the rollout and its new content, if the history still has the latter.
-fn contents(view: &View, id: &ConfigId, record: &RolloutRecord) -> ApiResult<Option<[String; 2]>> {
+fn contents(view: &View, open: &OpenRollout) -> ApiResult<Option<[String; 2]>> {
+    let (id, record) = (&open.config.id, &open.record);
+    if let Some(release) = open.release().filter(|_| record.rollout.state.is_active()) {
+        return Ok(Some(
+            [open.config.version(), Some(&release.stored.version)].map(|one| text_of(one).into_owned()),
+        ));
+    }
     let mut changes = view.canary_history(id)?.into_iter();
-    let own = changes.find(|change| matches!(change.audience, Audience::Stage(_)) && change.zxid > record.rollout.id);
+    let own = changes
+        .find(|change| change.zxid > record.rollout.id && content_md5(&change.version.content) == record.content_md5);
     let base = view
         .history(id)?
         .into_iter()
@@ -105,7 +134,7 @@ impl Configs {
             diff: None,
         };
         if request.content
-            && let Some([before, after]) = contents(&view, &id, &open.record)?
+            && let Some([before, after]) = contents(&view, &open)?
         {
             let sees_secrets = sees_config_secrets(caller, &id);
             let comparing = self.run_job(caller, move |_, _| {
@@ -124,13 +153,20 @@ impl Configs {
         self.run_job(caller, move |_, caller| {
             let namespace = request.namespace.as_ref();
             let mut stored = stored_rollouts(view.records(), namespace);
-            stored.retain(|(id, _)| view.shows_content(caller, id));
             stored.sort_by_key(|(_, record)| Reverse(record.changed));
+            // A Nacos beta release has no record.
+            let released = view.configs_with_canary_release(namespace.map(NamespaceId::as_str));
+            let mut ids = Vec::from_iter(released.into_iter().chain(stored.into_iter().map(|(id, _)| id)));
+            let mut seen = BTreeSet::new();
+            ids.retain(|id| view.shows_content(caller, id) && seen.insert(id.clone()));
             let mut rollouts = Vec::new();
-            for (id, _) in stored.iter().take(MAX_LISTED) {
+            for id in ids.iter().take(MAX_LISTED) {
+                let Some(open) = OpenRollout::latest(&view, id)? else {
+                    continue;
+                };
                 rollouts.push(Rollout {
                     instances: Vec::new(),
-                    ..open(&view, id)?.current()
+                    ..open.current()
                 });
             }
             rollouts.sort_by_key(|rollout| (!rollout.state.is_active(), Reverse(rollout.id)));
@@ -143,8 +179,8 @@ impl Configs {
     }
 
     /// Pauses, resumes, advances, promotes or aborts a rollout.
-    pub async fn change_rollout(self: &Arc<Self>, caller: &Caller, request: ChangeRollout) -> ApiResult<Rollout> {
-        self.retry_on_conflict(|| self.try_change_rollout(caller, &request))
+    pub async fn change_rollout(self: &Arc<Self>, caller: &Caller, request: ChangeRollout) -> ApiResult<RolloutResult> {
+        self.retry_on_conflict(|| Box::pin(self.try_change_rollout(caller, &request)))
             .await
     }
 
@@ -165,7 +201,11 @@ impl Configs {
         }
     }
 
-    async fn try_change_rollout(self: &Arc<Self>, caller: &Caller, request: &ChangeRollout) -> ApiResult<Rollout> {
+    async fn try_change_rollout(
+        self: &Arc<Self>,
+        caller: &Caller,
+        request: &ChangeRollout,
+    ) -> ApiResult<RolloutResult> {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         let mut open = open(&view, &id)?;
         let transition = requested_transition(&open.current(), request)?;
@@ -179,11 +219,35 @@ impl Configs {
                 return Err(late_member.into());
             }
         }
-        let planned = PlannedTransition::new(&view, open, transition, &listeners, request.reason.as_deref())?;
-        let revision = self.kernel.commit_configs(caller, planned.note, planned.plan).await?;
-        Ok(Rollout {
-            revision,
-            ..planned.rollout
+        let is_promotion = transition == Transition::Complete;
+        if let Some(release) = open.release().filter(|_| is_promotion) {
+            check_promotion(&open.config, release, request.if_match.as_deref(), caller)?;
+        }
+        let is_manual = open.record.rollout.audience.is_some();
+        let mut receivers = Vec::new();
+        if is_manual && !is_promotion {
+            receivers = self.describe_listeners(caller, &open.config).await;
+            receivers.retain(|listener| listener.canary);
+        }
+        let mut change = plan_transition(view.records(), &mut open, transition, &listeners);
+        // The content of an automatic rollout was reviewed at its start, but a Nacos client may have written a manual one.
+        change.allows_invalid_rules = request.force || !is_manual;
+        let mut rollout = open.record.rollout;
+        let reason = request.reason.clone().unwrap_or_else(|| describe_step(&rollout));
+        let options = ChangeOptions::new(request.dry_run, request.revert_after, Some(reason));
+        let change = self.publish(view, caller, change, &options).await?;
+        if is_manual
+            && is_promotion
+            && !request.dry_run
+            && let Err(error) = self.discard_draft(caller, &id).await
+        {
+            tracing::debug!(%error, "a rollout is promoted, but its draft could not be deleted");
+        }
+        rollout.revision = change.revision;
+        Ok(RolloutResult {
+            change,
+            rollout: Some(rollout),
+            receivers,
         })
     }
 }

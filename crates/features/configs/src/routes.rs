@@ -41,9 +41,6 @@ impl Configs {
             .add(self, route(Operator, Configs::delete_configs))
             .add(self, route(Operator, Configs::restore_version))
             .add(self, route(RoleButNoGuest(Viewer), Configs::list_listeners))
-            .add(self, route(Operator, Configs::start_canary_release))
-            .add(self, route(Operator, Configs::end_canary_release))
-            .add(self, route(Operator, Configs::promote_canary_release))
             .add(
                 self,
                 route(RoleButNoGuest(Viewer), Configs::list_versions).rows(|list| list.versions),

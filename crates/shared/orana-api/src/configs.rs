@@ -14,8 +14,7 @@ use crate::{ContentBytes, Message, Page, PathField, PathValues, Problem, TimeSpa
 pub use orana_core::audit::ConfigName;
 
 pub use self::canary::{
-    CanaryEvent, CanaryEventKind, CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, ListListeners,
-    ListenerCounts, ListenerList, PromoteCanaryRelease, StartCanaryRelease,
+    CanaryEvent, CanaryEventKind, CanaryRelease, ConfigListener, ListListeners, ListenerCounts, ListenerList,
 };
 pub use self::drafts::{DeleteDraft, Draft, DraftStatus, GetDraft, PutDraft};
 

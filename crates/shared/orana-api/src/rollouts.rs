@@ -1,6 +1,7 @@
-//! Staged rollouts: a config change that reaches one instance, then a percentage, then all, and is rolled back if the
-//! instances that have it fail their requests or their health checks.
+//! Rollouts: a config change that reaches some clients first. An automatic rollout goes from one instance to a percentage to
+//! all, and is rolled back if its canaries fail. A canary release is a rollout with one manual stage and a chosen audience.
 
+use std::fmt;
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::changes::ChangeResult;
-use crate::configs::ConfigName;
+use crate::configs::{ConfigListener, ConfigName};
 use crate::probes::ProbeReport;
 use crate::{Message, TimeSpan, Written};
 
@@ -89,11 +90,31 @@ impl RolloutState {
     }
 }
 
+/// The Nacos and HTTP clients that get the content of a manual stage. Name `addresses` or `label`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct CanaryAudience {
+    /// Their reported IP addresses. In a request, the address of a listener's connection, also with its port, stands for the
+    /// address that this listener has reported.
+    #[serde(default)]
+    pub addresses: Vec<String>,
+    /// Their label, as `KEY=VALUE`.
+    pub label: Option<String>,
+}
+
+/// The label, or the addresses separated by commas.
+impl fmt::Display for CanaryAudience {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.label.clone().unwrap_or_else(|| self.addresses.join(", ")))
+    }
+}
+
 /// The latest rollout of a config.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Rollout {
-    /// Differs from that of the config's other rollouts.
+    /// Differs from that of the config's other rollouts. A manual stage gets a new one whenever it is replaced.
     pub id: Revision,
     /// The number of the command that last changed it.
     pub revision: Revision,
@@ -109,6 +130,8 @@ pub struct Rollout {
     pub by: String,
     /// The reason that the operator gave.
     pub reason: Option<String>,
+    /// Set if it has one manual stage, which is never checked and waits for an operator. That includes a Nacos beta release.
+    pub audience: Option<CanaryAudience>,
     /// Its policy, merged with that of the namespace.
     pub policy: RolloutPolicy,
     /// One to three stages. The last one has all instances.
@@ -146,6 +169,8 @@ pub enum Evidence {
     HealthWithoutTraffic,
     /// Their health; they expose no request counts.
     Health,
+    /// An operator judges the manual stage.
+    Operator,
     /// Nothing can be checked.
     Nothing,
 }
@@ -214,7 +239,7 @@ pub struct WatchedRequests {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct RolloutStage {
-    /// The number of instances that have the new content in this stage.
+    /// The number of instances that have the new content in this stage; for a manual stage, the number of its addresses.
     pub instances: usize,
     /// When its bake time started, in milliseconds since the Unix epoch; `null` before that.
     pub started_at: Option<Timestamp>,
@@ -323,14 +348,14 @@ impl Rollout {
         self.stages.get(self.stage)?.started_at
     }
 
-    /// When the bake time of the current stage ends; `None` unless the rollout is running.
+    /// When the bake time of the current stage ends; `None` unless the rollout is running and automatic.
     pub fn bake_ends_at(&self) -> Option<Timestamp> {
         let started_at = self.stage_started_at()?;
-        (self.state == RolloutState::Running).then(|| started_at + self.policy.bake_time().0)
+        (self.state == RolloutState::Running && self.audience.is_none()).then(|| started_at + self.policy.bake_time().0)
     }
 }
 
-/// Starts a staged rollout. If no listener can be staged, the content is published at once. If none can be checked, the
+/// Starts a rollout. Without an `audience`: if no listener can be staged, the content is published at once. If none can be checked, the
 /// request fails, unless the policy has `time_only` or a query.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -353,7 +378,9 @@ pub struct StartRollout {
     pub if_match: Option<String>,
     /// `*` if the config must be new.
     pub if_none_match: Option<String>,
-    /// How the rollout proceeds.
+    /// Starts a manual stage for these clients, or replaces the one in progress. It needs no `if_match`.
+    pub audience: Option<CanaryAudience>,
+    /// How an automatic rollout proceeds.
     #[serde(default)]
     pub policy: RolloutPolicy,
     /// Accepts a Dubbo rule even if it is invalid.
@@ -366,19 +393,21 @@ pub struct StartRollout {
     pub reason: Option<String>,
 }
 endpoint!(
-    StartRollout => StartedRollout, POST "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json,
+    StartRollout => RolloutResult, POST "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json,
     path(config), dry_run(dry_run)
 );
 
-/// The result of [`StartRollout`].
+/// The result of starting or changing a rollout.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct StartedRollout {
-    /// The diff and the warnings, including the listeners that cannot be staged. It has an `id` only if the content
-    /// was published at once.
+pub struct RolloutResult {
+    /// The diff and the warnings. Its `id` can be undone only if the content was published to all clients.
     pub change: ChangeResult,
     /// `null` if there is nothing to stage.
     pub rollout: Option<Rollout>,
+    /// The listeners that get the content of a manual stage; after an abort, those that had it.
+    #[serde(default)]
+    pub receivers: Vec<ConfigListener>,
 }
 
 /// Shows the latest rollout of a config.
@@ -427,7 +456,7 @@ pub enum RolloutAction {
 }
 display_as_name!(RolloutAction);
 
-/// Changes a rollout that is running or paused.
+/// Changes a rollout that is running or paused. A manual stage can only be promoted or aborted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -437,15 +466,28 @@ pub struct ChangeRollout {
     pub config: ConfigName,
     /// What to do.
     pub action: RolloutAction,
-    /// The request fails unless the rollout has this `id`.
+    /// The request fails unless the rollout has this `id`, so that only reviewed content is promoted.
     pub id: Option<Revision>,
+    /// The `etag` that the config must have. A promotion needs it to overwrite a version published during a manual stage.
+    pub if_match: Option<String>,
+    /// Promotes a Dubbo rule even if it is invalid.
+    #[serde(default)]
+    pub force: bool,
+    /// Only shows the effect.
+    #[serde(default)]
+    pub dry_run: bool,
+    /// The server undoes a promotion after this time.
+    pub revert_after: Option<TimeSpan>,
     /// From now on, the rollout advances without a health signal.
     #[serde(default)]
     pub time_only: bool,
     /// For the audit log.
     pub reason: Option<String>,
 }
-endpoint!(ChangeRollout => Rollout, PATCH "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json, path(config));
+endpoint!(
+    ChangeRollout => RolloutResult, PATCH "/v1/configs/{namespace}/{group}/{data_id}/rollout", Json,
+    path(config), dry_run(dry_run)
+);
 
 /// Lists the rollouts that are in progress or have ended in the past week.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

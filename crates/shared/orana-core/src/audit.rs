@@ -61,12 +61,6 @@ pub enum AuditEvent {
         /// The ID of the namespace.
         namespace: NamespaceId,
     },
-    /// A canary release was started or updated.
-    CanaryStarted(ConfigName),
-    /// A canary release was stopped without being promoted.
-    CanaryStopped(ConfigName),
-    /// The content of a canary release was published to all clients.
-    CanaryPromoted(ConfigName),
     /// Rules were written from a template.
     RuleTemplateApplied {
         /// The kind of template.
@@ -335,9 +329,6 @@ impl AuditEvent {
             | Self::ConfigsImported { .. }
             | Self::ConfigsCloned { .. }
             | Self::ConfigsExported { .. }
-            | Self::CanaryStarted(_)
-            | Self::CanaryStopped(_)
-            | Self::CanaryPromoted(_)
             | Self::RuleTemplateApplied { .. }
             | Self::RuleEnabled(_)
             | Self::RuleDisabled(_)
@@ -414,7 +405,6 @@ impl AuditEvent {
             | Self::ConfigNodeDeleted { .. }
             | Self::ConfigsImported { .. }
             | Self::ConfigsCloned { .. }
-            | Self::CanaryPromoted(_)
             | Self::RuleTemplateApplied { .. }
             | Self::RuleEnabled(_)
             | Self::RuleDisabled(_)
@@ -425,8 +415,6 @@ impl AuditEvent {
             Self::DrainStarted(drain) => Some(UndoAction::EndDrain(drain)),
             Self::ConfigsExported { .. }
             | Self::RoutingChanged { .. }
-            | Self::CanaryStarted(_)
-            | Self::CanaryStopped(_)
             | Self::RolloutChanged { .. }
             | Self::RolloutPolicyChanged { .. }
             | Self::GateChanged { .. }
@@ -488,11 +476,7 @@ impl AuditEvent {
             | Self::GateChanged { namespace, .. }
             | Self::ProbePolicyChanged { namespace, .. }
             | Self::NamespaceDeleted { namespace } => Some(namespace),
-            Self::RolloutChanged { config, .. }
-            | Self::RolloutCompleted(config)
-            | Self::CanaryStarted(config)
-            | Self::CanaryStopped(config)
-            | Self::CanaryPromoted(config) => Some(&config.namespace),
+            Self::RolloutChanged { config, .. } | Self::RolloutCompleted(config) => Some(&config.namespace),
             Self::DrainStarted(drain) | Self::DrainEnded(drain) | Self::DrainDenied(drain) => {
                 drain.namespace.as_deref()
             }

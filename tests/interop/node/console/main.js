@@ -21,7 +21,7 @@ const PAGES = {
   overview: '/', services: '/services', service: STOCK, routing: `${STOCK}/routing`, consumers: `${STOCK}/consumers`,
   applications: '/applications', application: '/applications/stock-service', address: '/addresses/127.0.0.1',
   rules: '/rules', configurations: '/configs', configuration: PAYMENT, listeners: `${PAYMENT}/listeners`,
-  gray: `${PAYMENT}/canary`, history: `${PAYMENT}/history`, import: '/transfer/import', monitor: '/monitor?from=5m',
+  gray: `${PAYMENT}/rollout`, history: `${PAYMENT}/history`, import: '/transfer/import', monitor: '/monitor?from=5m',
   events: '/events', webhooks: '/webhooks',
   changes: '/changes', clients: '/clients', tree: '/tree?path=/dubbo', cluster: '/cluster', namespaces: '/namespaces',
   access: '/access', search: '/search?q=stock', login: '/login',

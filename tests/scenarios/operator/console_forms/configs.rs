@@ -175,11 +175,15 @@ fn a_canary_release_is_started_stopped_and_published_with_forms() {
         ];
         let start = |browser: &mut Browser, by: &str, value: &str| {
             let fields = [("content", "a: 2"), ("etag", &etag), ("by", by), (by, value)];
-            browser.submit(&format!("{PAGE}/canary/start"), "", &fields)?;
+            browser.submit(&format!("{PAGE}/rollout/start"), "", &fields)?;
             browser.confirm_review(&[]).map(drop)
         };
-        let canary = format!("{PAGE}/canary");
-        browser.submit(&canary, "", &[("content", "a: 2"), ("etag", &etag)])?;
+        let canary = format!("{PAGE}/rollout");
+        browser.submit(
+            &format!("{canary}/audience"),
+            "",
+            &[("content", "a: 2"), ("etag", &etag)],
+        )?;
         browser.shows(&[r#"name="address" value="10.1.0.2""#, "zone=canary"])?;
         start(&mut browser, "address", "10.9.9.9")?;
         browser.shows(&["No listening Nacos client matches"])?;
@@ -190,8 +194,8 @@ fn a_canary_release_is_started_stopped_and_published_with_forms() {
         browser
             .open(&canary)?
             .shows(&["1 of 2 clients has the canary content"])?;
-        browser.open(&format!("{canary}/stop"))?;
-        browser.confirm_review(&[])?.shows(&["stopped the canary release"])?;
+        browser.open(&format!("{canary}/abort"))?;
+        browser.confirm_review(&[])?.shows(&["aborted the rollout"])?;
         ensure_texts(&listeners, &["a: 1", "a: 1"])?;
 
         start(&mut browser, "label", "zone=canary")?;
@@ -251,14 +255,13 @@ fn a_canary_text_is_merged_with_what_was_written_since_its_start() {
         let api = AdminClient::new(cluster.ports[0].http);
         let mut browser = Browser::new(api.port);
         write(&api, "a: 1\nb: 1\nd: 1\n")?;
-        let release = format!("PUT /v1{PAGE}/canary?label=zone%3Dcanary");
-        api.expect(200, &release, "a: first\nb: 1\nd: 1\n")?;
+        api.start_canary(200, PAGE, "zone=canary", "a: first\nb: 1\nd: 1\n")?;
         let hotfix = "POST /nacos/v1/cs/configs?dataId=pay.yaml&group=G&content=a:%201%0Ab:%201%0Ad:%20hotfix%0A";
         AdminClient::new(cluster.ports[0].nacos).expect(200, hotfix, "")?;
-        api.expect(200, &release, "a: gray\nb: 1\nd: 1\n")?;
+        api.start_canary(200, PAGE, "zone=canary", "a: gray\nb: 1\nd: 1\n")?;
 
         browser
-            .open(&format!("{PAGE}/canary/publish"))?
+            .open(&format!("{PAGE}/rollout/publish"))?
             .shows(&["has published version 2 in the meantime"])?;
         browser.confirm_review(&[])?;
         ensure_fields(
@@ -283,8 +286,8 @@ fn an_operator_is_offered_no_change_in_a_namespace_that_it_may_only_read() {
 
         for (page, may_write) in [("/configs/dev/G/pay.yaml", true), (PAGE, false)] {
             root.expect(201, &format!("PUT /v1{page}?if_none_match=*"), "a: 1")?;
-            root.expect(200, &format!("PUT /v1{page}/canary?addresses=10.1.0.1"), "a: 2")?;
-            for (tab, action) in [("", "/edit"), ("", "/delete"), ("/canary", "/canary/stop")] {
+            root.start_canary(200, page, "10.1.0.1", "a: 2")?;
+            for (tab, action) in [("", "/edit"), ("", "/delete"), ("/rollout", "/rollout/abort")] {
                 browser.open(&format!("{page}{tab}"))?.shows(&["pay.yaml"])?;
                 let is_offered = browser.html.contains(&format!("{page}{action}"));
                 ensure!(is_offered == may_write, "{page}{action}: {}", browser.html);

@@ -9,7 +9,7 @@ use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{run_scenario, tier};
 use orana_wire::nacos::naming::RegisterOp;
 
-use super::{HANGS, Pod, SERVICE, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
+use super::{Actuator, HANGS, Pod, SERVICE, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
 
 /// The lengths of the lists that Nacos, Eureka and `/v1` clients get must all be `expected`.
 fn ensure_listed(ports: ProtocolPorts, expected: usize) -> Result<()> {
@@ -78,6 +78,37 @@ fn a_new_process_is_listed_once_it_is_ready_and_stays_listed_when_it_registers_a
         cli.command("gate delete order")?;
         eventually(TIMEOUT, || ensure_listed(ports, 3))?;
         ensure_fails(cli.command("gate delete order"), &["has no readiness gate"])
+    });
+}
+
+#[tier(basic)]
+fn the_gate_uses_the_path_and_the_credentials_of_the_probe_policy() {
+    run_scenario("gate-protected", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, SETTINGS)?;
+        let (ports, cli) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        let protected = |status| Actuator {
+            status,
+            is_protected: true,
+            ..Actuator::default()
+        };
+        let _first = Pod::start_with(ports, 1, protected(200))?;
+        ensure_has(
+            &cli.command("gate set order --delay 0s -o json")?,
+            &["/actuator/health/readiness", r#""status": 404"#],
+        )?;
+        let form = "do=confirm&service=order&path=/shop/actuator/health&credentials=monitor:secret&account=(anonymous)";
+        let (status, page) = submit(ports, "/probes/set", form)?;
+        ensure!(status == 303, "{status} {page}");
+
+        let new = Pod::start_with(ports, 2, protected(503))?;
+        eventually(TIMEOUT, || {
+            ensure_has(&cli.command("instance list order")?, &["readiness probe fails"])
+        })?;
+        ensure_listed(ports, 1)?;
+        new.answer_with(200);
+        eventually(TIMEOUT, || ensure_listed(ports, 2))?;
+        cli.command("probe delete order")?;
+        ensure_fails(cli.command("probe delete order"), &["has no probe policy"])
     });
 }
 

@@ -12,6 +12,7 @@ use anyhow::{Result, ensure};
 use orana_api::configs::{ConfigName, GetConfig};
 use orana_api::rollouts::StartRollout;
 use orana_tests::clients::admin_client::AdminClient;
+use orana_tests::clients::http;
 use orana_tests::clients::nacos_connection::NacosConnection;
 use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::scenario::eventually;
@@ -21,12 +22,16 @@ use orana_wire::nacos::config::{
     ConfigBatchListenRequest, ConfigListenContext, ConfigQueryRequest, NacosConfigKey, content_md5,
 };
 
-use super::{Pod, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
+use super::{Actuator, Pod, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
 
 const PAGE: &str = "/configs/public/DEFAULT_GROUP/order.yaml";
 const GOOD: &str = "size: 50";
 const BETTER: &str = "size: 60";
 const BAD: &str = "size: 5O\nprefill: true";
+/// Fails every request, but not the health check.
+const SILENT: &str = "size: 0";
+/// Fails the health check for good.
+const STICKY: &str = "size: 1O";
 
 /// A pod that follows `order.yaml`. If its endpoint starts with status 200, it fails while the pod has [`BAD`].
 struct Application {
@@ -34,6 +39,7 @@ struct Application {
     contents: Arc<Mutex<Vec<String>>>,
     /// Overrides the status of the endpoint. Dropping it stops the application.
     outage: Sender<bool>,
+    actuator: Arc<Mutex<Actuator>>,
 }
 
 struct Shop {
@@ -43,9 +49,9 @@ struct Shop {
     applications: Vec<Application>,
 }
 
-fn read_and_listen(connection: &NacosConnection) -> Result<String> {
+fn read_and_listen(connection: &NacosConnection, data_id: &str) -> Result<String> {
     let key = NacosConfigKey {
-        data_id: "order.yaml".to_owned(),
+        data_id: data_id.to_owned(),
         group: "DEFAULT_GROUP".to_owned(),
         tenant: String::new(),
     };
@@ -62,21 +68,30 @@ impl Application {
     fn start(ports: ProtocolPorts, number: u8, status: u16) -> Result<Application> {
         let pod = Pod::start(ports, number, status)?;
         let connection = NacosConnection::open_as(ports.nacos, &pod.address.ip().to_string(), &[])?;
-        let contents = Arc::new(Mutex::new(vec![read_and_listen(&connection)?]));
+        let contents = Arc::new(Mutex::new(vec![read_and_listen(&connection, "order.yaml")?]));
         let (outage, outages) = mpsc::channel();
         let seen = contents.clone();
+        let actuator = pod.actuator.clone();
         thread::spawn(move || {
-            let mut has_outage = false;
+            let (mut has_outage, mut is_stuck) = (false, false);
             loop {
                 match outages.recv_timeout(Duration::from_millis(100)) {
                     Ok(is_down) => has_outage = is_down,
                     Err(RecvTimeoutError::Timeout) => {}
                     Err(RecvTimeoutError::Disconnected) => return,
                 }
-                let Ok(content) = read_and_listen(&connection) else {
+                let Ok(content) = read_and_listen(&connection, "order.yaml") else {
                     continue;
                 };
-                pod.answer_with(if status == 200 && (has_outage || content == BAD) {
+                // It does not exist in most tests.
+                let _ = read_and_listen(&connection, "order-db.yaml");
+                is_stuck |= content == STICKY;
+                if let Some([ok, failed]) = &mut pod.actuator.lock().unwrap().counters {
+                    // One request in fifty fails anyway.
+                    let fails = content == SILENT || (*ok + *failed) % 50 == 49;
+                    *(if fails { failed } else { ok }) += 1;
+                }
+                pod.answer_with(if status == 200 && (has_outage || is_stuck || content == BAD) {
                     503
                 } else {
                     status
@@ -86,7 +101,11 @@ impl Application {
                 seen.dedup();
             }
         });
-        Ok(Application { contents, outage })
+        Ok(Application {
+            contents,
+            outage,
+            actuator,
+        })
     }
 }
 
@@ -134,6 +153,12 @@ impl Shop {
             .collect()
     }
 
+    fn change_actuators(&self, change: impl Fn(&mut Actuator)) {
+        for application in &self.applications {
+            change(&mut application.actuator.lock().unwrap());
+        }
+    }
+
     fn set_outage(&self, is_down: bool) -> Result<()> {
         Ok(self.applications.iter().try_for_each(|one| one.outage.send(is_down))?)
     }
@@ -177,6 +202,7 @@ fn a_bad_value_reaches_one_instance_and_is_rolled_back_by_the_next_leader() {
             "1 of 1 canary",
             "added keys",
             "prefill",
+            "judged by health only, because the canaries expose no request counts",
         ];
         ensure_fails(shop.cli.command("rollout get order.yaml --wait"), &expected)?;
         shop.wait_for_holders(GOOD, 4)?;
@@ -198,6 +224,8 @@ fn a_bad_value_reaches_one_instance_and_is_rolled_back_by_the_next_leader() {
             &["Rolled back automatically", "Edit and retry", "prefill"],
         )?;
         ensure_shows(ports, &format!("{PAGE}/edit?rollout=true"), &["5O"])?;
+        let (_, events) = http::request(ports.http, "GET", "/events?type=config", "", "")?;
+        ensure!(events.matches("2 events").count() == 1, "{events}");
         ensure_shows(ports, "/rollouts", &["order.yaml", "Rolled back"])
     });
 }
@@ -299,38 +327,148 @@ fn a_shared_outage_pauses_and_a_direct_publish_ends_the_rollout() {
 }
 
 #[tier(basic)]
-fn without_a_signal_a_rollout_from_the_console_pauses_and_is_not_shown_as_healthy() {
+fn without_a_signal_a_rollout_from_the_console_starts_only_on_time_alone() {
     run_scenario("rollout-unchecked", 0, |scenario| {
         let shop = Shop::start(scenario, 1, 404, &[])?;
         let ports = shop.cluster.ports[0];
         let etag = shop.cli.get("configs/public/DEFAULT_GROUP/order.yaml")?["revision"].clone();
         let form = format!("content=size%3A+60&etag=%22{etag}%22");
+        let review = |path: &str, fields: &str| submit(ports, &format!("{PAGE}/{path}"), &format!("{form}&{fields}"));
+        ensure_has(&review("publish", "")?.1, &["Roll out in stages"])?;
+        let (_, page) = review("publish/staged", "bake=5s&do=confirm")?;
         ensure_has(
-            &submit(ports, &format!("{PAGE}/publish"), &form)?.1,
-            &["Roll out in stages"],
+            &page,
+            &[
+                "No instance can be checked",
+                "/actuator/health: 404",
+                r#"name="time_only""#,
+                "Start rollout",
+            ],
         )?;
-        ensure_has(
-            &submit(ports, &format!("{PAGE}/publish/staged"), &form)?.1,
-            &["1 → 2 → 4", "Start rollout"],
-        )?;
-        let (status, page) = submit(
-            ports,
-            &format!("{PAGE}/publish/staged"),
-            &format!("{form}&bake=5s&do=confirm"),
-        )?;
-        ensure!(status == 303, "{status} {page}");
+        shop.wait_for_holders(GOOD, 4)?;
 
-        ensure_fails(
-            shop.cli.command("rollout get order.yaml --wait"),
-            &["no canary can be checked", "1 not checked"],
-        )?;
-        ensure_shows(ports, &format!("{PAGE}/rollout"), &["Not checked: no usable answer"])?;
-        let (status, page) = submit(ports, &format!("{PAGE}/rollout/resume"), "time_only=true&do=confirm")?;
+        let (status, page) = review("publish/staged", "bake=5s&time_only=true&do=confirm")?;
         ensure!(status == 303, "{status} {page}");
+        ensure_shows(
+            ports,
+            &format!("{PAGE}/rollout"),
+            &["Not checked: no usable answer", "Judged by nothing"],
+        )?;
         shop.wait_for_holders(BETTER, 2)?;
         shop.cli.command("rollout pause order.yaml")?;
         shop.cli.command("rollout abort order.yaml")?;
         shop.wait_for_holders(GOOD, 4)
+    });
+}
+
+#[tier(basic)]
+fn failing_requests_roll_back_a_change_whose_health_stays_up() {
+    run_scenario("rollout-errors", 0, |scenario| {
+        let shop = Shop::start(scenario, 1, 200, &[])?;
+        shop.change_actuators(|actuator| actuator.counters = Some([0, 0]));
+        // The bake time is shorter than the rule needs, so the stage has to wait for it.
+        let expected = [
+            "rolled back in stage 1",
+            "failed too many requests",
+            "judged by errors and health",
+        ];
+        ensure_fails(shop.put(SILENT, "--rollout --bake 5s --wait"), &expected)?;
+        ensure!(shop.histories().iter().filter(|history| history.len() > 1).count() == 1);
+        ensure_has(
+            &shop.put(BETTER, "--rollout --bake 5s --wait")?,
+            &["has completed; judged by errors and health"],
+        )
+    });
+}
+
+#[tier(basic)]
+fn a_protected_endpoint_is_found_before_anything_is_published() {
+    run_scenario("rollout-protected", 0, |scenario| {
+        let shop = Shop::start(scenario, 1, 200, &[])?;
+        shop.change_actuators(|actuator| actuator.is_protected = true);
+        ensure_fails(
+            shop.put(BAD, "--rollout --dry-run"),
+            &["GET http://127.0.56.1:", "/actuator/health: 404"],
+        )?;
+        let credentials = scenario.dir().join("credentials");
+        fs::write(&credentials, "monitor:secret\n")?;
+        let set = format!(
+            "probe set order --path /shop/actuator/health --credentials-file {}",
+            credentials.display()
+        );
+
+        shop.cli.command(&format!("{set} --account order"))?;
+        ensure_fails(
+            shop.put(BAD, "--rollout"),
+            &["/shop/actuator/health: 401", "nothing was published"],
+        )?;
+        shop.change_actuators(|actuator| assert!(!actuator.has_seen_credentials));
+        ensure!(shop.histories().iter().all(|history| *history == [GOOD]));
+
+        ensure_has(
+            &shop.cli.command(&format!("{set} --account (anonymous) -o json"))?,
+            &[r#""status": 200"#],
+        )?;
+        for path in ["/v1/probes", "/probes", "/probes/set?service=order", "/v1/audit"] {
+            let (_, page) = http::request(shop.cluster.ports[0].http, "GET", path, "", "")?;
+            ensure!(
+                page.contains("order") && !page.contains("monitor:secret"),
+                "{path}: {page}"
+            );
+        }
+        ensure_fails(shop.put(BAD, "--rollout --wait"), &["was rolled back"])
+    });
+}
+
+#[tier(basic)]
+fn a_canary_that_stays_down_is_a_problem_until_it_restarts() {
+    run_scenario("rollout-unrecovered", 0, |scenario| {
+        let mut shop = Shop::start(scenario, 1, 200, &[])?;
+        let ports = shop.cluster.ports[0];
+        ensure_fails(
+            shop.put(STICKY, "--rollout --wait"),
+            &["canary 127.0.56.1 has not recovered; restart it"],
+        )?;
+        ensure_shows(
+            ports,
+            &format!("{PAGE}/rollout"),
+            &["Canary 127.0.56.1 has not recovered"],
+        )?;
+        shop.put(BETTER, "")?;
+        eventually(TIMEOUT, || {
+            ensure_has(
+                &shop.cli.command("problems")?,
+                &["Canary 127.0.56.1 has not recovered", "restart it"],
+            )
+        })?;
+        shop.applications.remove(0);
+        eventually(TIMEOUT, || {
+            ensure!(!shop.cli.command("problems")?.contains("has not recovered"));
+            Ok(())
+        })
+    });
+}
+
+#[tier(basic)]
+fn two_rollouts_that_start_at_once_do_not_share_a_canary() {
+    run_scenario("rollout-neighbors", 0, |scenario| {
+        let shop = Shop::start(scenario, 3, 200, &[])?;
+        let other = scenario.dir().join("order-db.yaml");
+        fs::write(&other, "pool: 1")?;
+        let put_other = format!("config put order-db.yaml -f {}", other.display());
+        shop.cli.command(&put_other)?;
+        eventually(TIMEOUT, || {
+            ensure_has(
+                &shop.cli.command("config listeners order-db.yaml")?,
+                &["56.1", "56.2", "56.3", "56.4"],
+            )
+        })?;
+        fs::write(&other, "pool: 2")?;
+
+        let other_member = AdminClient::new(shop.cluster.ports[shop.cluster.members.roles()?.1].http);
+        let good = thread::spawn(move || other_member.command(&format!("{put_other} --rollout --bake 5s --wait")));
+        ensure_fails(shop.put(BAD, "--rollout --bake 5s --wait"), &["was rolled back"])?;
+        ensure_has(&good.join().expect("no panic")?, &["has completed"])
     });
 }
 

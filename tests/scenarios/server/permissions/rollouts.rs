@@ -21,11 +21,12 @@ fn start_rollout(
     fixture: &PermissionsFixture,
     team: &PermissionsClient,
     data_id: &str,
+    hosts: [&str; 2],
 ) -> Result<(Value, impl Sized + use<>)> {
     let publish = format!("POST /nacos/v1/cs/configs?group=G&dataId={data_id}&content=1");
     fixture.root.http(fixture.ports.nacos).expect(200, &publish, "")?;
     let mut streams = Vec::new();
-    for host in [CANARY, WORKER] {
+    for host in hosts {
         let mut stream = team.stream(&format!(
             "/v1/events?topics={TOPICS}/{data_id}&address={host}&application=mailer"
         ))?;
@@ -57,9 +58,15 @@ fn another_team_can_reject_only_a_shared_config_and_only_in_its_own_name() {
         )?;
 
         let mut streams = Vec::new();
-        for data_id in ["order", "mailer", "shared"] {
-            let (rollout, listening) = start_rollout(&fixture, &shop, data_id)?;
-            let line = format!("POST /v1/events?address={CANARY}&application={data_id}");
+        // At the same hosts, the rollouts would wait for each other.
+        for (data_id, hosts) in [
+            ("order", [CANARY, WORKER]),
+            ("mailer", ["127.0.57.3", "127.0.57.4"]),
+            ("shared", ["127.0.57.5", "127.0.57.6"]),
+        ] {
+            let (rollout, listening) = start_rollout(&fixture, &shop, data_id, hosts)?;
+            let canary = hosts[0];
+            let line = format!("POST /v1/events?address={canary}&application={data_id}");
             let body = json!({format!("{TOPICS}/{data_id}"): {"revision": rollout["revision"], "rejected": "no"}});
             streams.push((listening, bank.stream_of(&line, &body.to_string())?));
         }
@@ -101,7 +108,7 @@ fn a_rollout_probes_no_instance_that_another_team_registers_at_a_listeners_addre
             )?;
         }
 
-        let (rollout, _streams) = start_rollout(&fixture, &shop, "shared")?;
+        let (rollout, _streams) = start_rollout(&fixture, &shop, "shared", [CANARY, WORKER])?;
 
         let expected = json!([
             {"host": CANARY, "account": "shop", "service_group": 0},
@@ -128,7 +135,7 @@ fn a_team_cannot_take_over_a_config_by_naming_an_application_after_it() {
             ))?;
             stream.find(|line| line.starts_with("id:")).context("an event")?;
 
-            let (rollout, _streams) = start_rollout(&fixture, &shop, &format!("{name}-prod"))?;
+            let (rollout, _streams) = start_rollout(&fixture, &shop, &format!("{name}-prod"), [CANARY, WORKER])?;
 
             let checks_shop = rollout["instances"].to_string().contains("shop");
             ensure!(checks_shop != is_owner, "{name}: {rollout}");

@@ -102,9 +102,9 @@ impl OperationDriver {
             }
             Operation::EndCanary { config, channel } => self.end_canary(config, channel).await?,
             Operation::PromoteCanary { config } => {
-                let path = config.config_path() + "/canary/promote";
-                let promotion = json!({"if_match": "*"});
-                self.requests.api.send_json("POST", &path, promotion).await?;
+                let path = config.config_path() + "/rollout";
+                let promotion = json!({"action": "promote", "if_match": "*"});
+                self.requests.api.send_json("PATCH", &path, promotion).await?;
             }
             Operation::Restart => self.restart(model).await?,
         }
@@ -350,8 +350,11 @@ impl OperationDriver {
                 .nacos_with_headers("POST", "cs/configs", &[("betaIps", &address)], &fields)
                 .await?;
         } else {
-            let path = format!("{}/canary?addresses={address}", config.config_path());
-            self.requests.api.send(request("PUT", &path, &[], content)).await?;
+            let start = json!({"content": content, "audience": {"addresses": [address]}});
+            self.requests
+                .api
+                .send_json("POST", &(config.config_path() + "/rollout"), start)
+                .await?;
         }
         Ok(())
     }
@@ -362,8 +365,11 @@ impl OperationDriver {
             fields.push(("beta", "true"));
             self.requests.nacos("DELETE", "cs/configs", &fields).await?;
         } else {
-            let path = config.config_path() + "/canary";
-            self.requests.api.call("DELETE", &path).await?;
+            let path = config.config_path() + "/rollout";
+            self.requests
+                .api
+                .send_json("PATCH", &path, json!({"action": "abort"}))
+                .await?;
         }
         Ok(())
     }

@@ -265,24 +265,25 @@ impl Publisher {
         think().await;
 
         let mut console = self.site.console(id.team);
-        let path = console.config_path() + "/canary";
+        let path = console.config_path() + "/rollout";
         if one_in(3) {
             with_history(|history| history.config(id).reverts.push(now()));
             let reply = record_write(
                 |history| &mut history.config(id).canary,
                 None,
-                console.http.call("DELETE", &path),
+                console.http.send_json("PATCH", &path, json!({"action": "abort"})),
             )
             .await;
             record_reply(Topic::Config(id), "the console stops the canary", &reply, &[]);
             return reply.map(drop);
         }
-        let path = path + "/promote";
         let request = record_content(
             id,
             version,
             "the console promotes",
-            console.http.send_json("POST", &path, json!({"force": true})),
+            console
+                .http
+                .send_json("PATCH", &path, json!({"action": "promote", "force": true})),
         );
         record_write(|history| &mut history.config(id).canary, None, request)
             .await

@@ -1,6 +1,5 @@
 //! `orana config`: lists configurations, and reads and changes one. `orana rule` has the same actions for a rule.
 
-mod canary;
 mod export;
 mod name;
 mod other_site;
@@ -16,7 +15,9 @@ use orana_api::configs::{ConfigSummary, ListConfigs};
 use orana_core::NamespaceId;
 
 pub(super) use self::name::{ConfigScope, NameArgs};
+pub(super) use self::staged::describe_clients;
 pub(super) use self::transfer::{ImportArgs, PolicyArg, abort_error};
+pub(super) use self::write::ChangeArgs;
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::CommandError;
@@ -39,9 +40,6 @@ enum ConfigAction {
     List(ListArgs),
     #[command(flatten)]
     Text(Box<ContentAction>),
-    /// Try new content on some clients first with a canary release (gray or beta release in Nacos)
-    #[command(subcommand, visible_alias = "canaries")]
-    Canary(Box<canary::CanaryAction>),
     /// Import a Nacos SQL dump, a ZIP file or a directory as a single change that can be undone
     Import(transfer::ImportArgs),
     /// Export configs to a ZIP file or a directory
@@ -121,7 +119,6 @@ impl ConfigCommand {
             ConfigAction::Clone(arguments) => arguments.run(client, or_default(namespace)?),
             ConfigAction::Prune(arguments) => arguments.run(client, &or_default(namespace)?),
             ConfigAction::Text(action) => action.run(&scope(namespace)),
-            ConfigAction::Canary(action) => action.run(&scope(namespace)),
         }
     }
 }

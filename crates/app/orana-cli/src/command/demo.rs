@@ -163,7 +163,7 @@ Five things to try:
 
   1. The cart cannot reach the stock service. The Overview says why, and has the button that fixes it.
   2. Release a change of payment-service.yaml to one of its three listeners, and then to all:
-     {console}/configs/public/SHOP/payment-service.yaml/canary
+     {console}/configs/public/SHOP/payment-service.yaml/rollout
   3. Call a provider from another terminal:
      orana call com.shop.StockService query '\"tea\"' --server {http}
   4. Find out why one process of payment-service does not get its config:

@@ -1,20 +1,20 @@
-//! `orana rollout`: follows and steers staged rollouts, which `orana config put --rollout` starts.
+//! `orana rollout`: follows and steers rollouts, which `orana config put` starts with `--rollout` or `--canary`.
 
 mod progress;
 
 use clap::{Args, Subcommand};
 use orana_api::TimeSpan;
 use orana_api::rollouts::{
-    ChangeRollout, DeleteRolloutPolicy, GetRollout, ListRolloutPolicies, ListRollouts, RolloutAction, RolloutPolicy,
-    SetRolloutPolicy,
+    ChangeRollout, DeleteRolloutPolicy, GetRollout, ListRolloutPolicies, ListRollouts, Rollout, RolloutAction,
+    RolloutPolicy, RolloutResult, SetRolloutPolicy,
 };
 use orana_core::NamespaceId;
 
 pub(super) use self::progress::{describe_plan, wait};
-use super::config::{ConfigScope, NameArgs};
+use super::config::{ChangeArgs, ConfigScope, NameArgs, describe_clients};
 use crate::args::namespace_args::{AllNamespacesArgs, NamespaceArgs, note_if_empty};
 use crate::args::operator_args::OperatorArgs;
-use crate::failure::CommandError;
+use crate::failure::{CommandError, FailureKind};
 use crate::terminal::table_cell::row;
 
 /// The arguments of `orana rollout`.
@@ -23,6 +23,8 @@ use crate::terminal::table_cell::row;
 Examples:
   orana config put order.yaml -f order.yaml --rollout --wait
   orana rollout get order.yaml
+  orana config put order.yaml -f order.yaml --canary zone=canary
+  orana rollout promote order.yaml
   orana rollout policy set -n prod --bake 10m")]
 pub(crate) struct RolloutCommand {
     #[command(subcommand)]
@@ -37,7 +39,7 @@ pub(crate) struct RolloutCommand {
 enum RolloutVerb {
     /// List the rollouts that are in progress or have ended in the past week (the default)
     List(AllNamespacesArgs),
-    /// Show the latest rollout of a config, with the health of its instances
+    /// Show the latest rollout of a config, with its canaries
     Get {
         #[command(flatten)]
         name: NameArgs,
@@ -59,7 +61,9 @@ enum RolloutVerb {
     /// Publish the content to all clients now
     Promote {
         #[command(flatten)]
-        step: StepArgs,
+        name: NameArgs,
+        #[command(flatten)]
+        change: ChangeArgs,
         /// Only skip to the next stage
         #[arg(long)]
         next: bool,
@@ -159,13 +163,13 @@ impl RolloutCommand {
             RolloutVerb::Get { name, wait: options } => {
                 let question = GetRollout {
                     config: scope.find(&name)?,
-                    content: false,
+                    content: !options.wait && !client.is_structured(),
                 };
-                let rollout = client.send(&question)?.rollout;
+                let details = client.send(&question)?;
                 return if options.wait {
-                    wait(client, rollout)
+                    wait(client, details.rollout)
                 } else {
-                    progress::show(client, &rollout)
+                    progress::show(client, &details)
                 };
             }
             RolloutVerb::Resume {
@@ -178,18 +182,61 @@ impl RolloutCommand {
                     ..step.to_request(&scope, RolloutAction::Resume)?
                 };
                 if options.wait {
-                    return wait(client, client.send(&request)?);
+                    return wait(client, changed_rollout(client.send(&request)?)?);
                 }
                 request
             }
             RolloutVerb::Pause(step) => step.to_request(&scope, RolloutAction::Pause)?,
-            RolloutVerb::Promote { step, next: true } => step.to_request(&scope, RolloutAction::Advance)?,
-            RolloutVerb::Promote { step, next: false } => step.to_request(&scope, RolloutAction::Promote)?,
+            RolloutVerb::Promote { name, change, next } => return promote(&scope, &name, &change, next),
             RolloutVerb::Abort(step) => step.to_request(&scope, RolloutAction::Abort)?,
         };
-        let rollout = client.send(&request)?;
-        client.report(&rollout, &progress::summary(&rollout))
+        let result = client.send(&request)?;
+        let clients = describe_clients(&result.receivers);
+        let rollout = changed_rollout(result)?;
+        let summary = progress::summary(&rollout);
+        match rollout.audience {
+            Some(_) => client.report(&rollout, &format!("{summary}; it had reached {clients}")),
+            None => client.report(&rollout, &summary),
+        }
     }
+}
+
+fn changed_rollout(result: RolloutResult) -> Result<Rollout, CommandError> {
+    result
+        .rollout
+        .ok_or_else(|| CommandError::new(FailureKind::Failed, "the server's response has no rollout"))
+}
+
+fn promote(scope: &ConfigScope<'_>, name: &NameArgs, change: &ChangeArgs, is_next: bool) -> Result<(), CommandError> {
+    let (client, config) = (scope.client, scope.find(name)?);
+    let reviewed = client
+        .send(&GetRollout {
+            config: config.clone(),
+            content: false,
+        })?
+        .rollout;
+    let is_last = reviewed.stage + 1 == reviewed.stages.len() && reviewed.stage_started_at().is_some();
+    let request = |action, dry_run| ChangeRollout {
+        config: config.clone(),
+        action,
+        id: Some(reviewed.id),
+        force: change.allows_invalid_rules(),
+        dry_run,
+        reason: change.reason.clone(),
+        ..ChangeRollout::default()
+    };
+    if is_next && !is_last {
+        let rollout = changed_rollout(client.send(&request(RolloutAction::Advance, change.dry_run))?)?;
+        let prefix = if change.dry_run {
+            "nothing was written; afterward, "
+        } else {
+            ""
+        };
+        return client.report(&rollout, &format!("{prefix}{}", progress::summary(&rollout)));
+    }
+    change.apply(scope, "published to all clients", |dry_run| {
+        Ok(client.send(&request(RolloutAction::Promote, dry_run))?.change)
+    })
 }
 
 fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), CommandError> {
@@ -203,7 +250,10 @@ fn list(client: &OperatorArgs, namespace: Option<NamespaceId>) -> Result<(), Com
             &rollout.config.group,
             &rollout.config.data_id,
             &rollout.state.to_string(),
-            &format!("{}/{}", rollout.stage + 1, rollout.stages.len()),
+            &match rollout.audience {
+                Some(_) => "manual".to_owned(),
+                None => format!("{}/{}", rollout.stage + 1, rollout.stages.len()),
+            },
             &rollout.since,
             &rollout.by,
             &rollout.cause.as_ref().map(ToString::to_string),

@@ -1,4 +1,4 @@
-//! `orana config canary`, with the three listeners of the demo.
+//! A rollout with a manual stage, with the three listeners of the demo.
 
 use tempfile::NamedTempFile;
 
@@ -31,33 +31,30 @@ fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
     let demo = Demo::start();
     let (new, other, broken) = (file_with("pool: 2\n"), file_with("pool: 3\n"), file_with("pool: [\n"));
     let start = |file: &NamedTempFile, options: &str| {
-        format!(
-            "config canary start {DATA_ID} --file {} {options}",
-            file.path().display()
-        )
+        format!("config put {DATA_ID} --file {} {options}", file.path().display())
     };
-    let [show, promote, stop] = ["get", "promote", "stop"].map(|action| format!("config canary {action} {DATA_ID}"));
+    let [show, promote, stop] = ["get", "promote", "abort"].map(|action| format!("rollout {action} {DATA_ID}"));
     let get = format!("config get {DATA_ID}");
     let first = demo.text(&get);
 
     assert_fails(
         &demo,
-        &start(&new, "--label zone=nowhere"),
+        &start(&new, "--canary zone=nowhere"),
         1,
         "reaches no listening client",
     );
-    assert_fails(&demo, &start(&broken, "--label zone=canary"), 1, "--yes");
-    demo.text(&start(&new, "--label zone=canary --dry-run"));
+    assert_fails(&demo, &start(&broken, "--canary zone=canary"), 1, "--yes");
+    demo.text(&start(&new, "--canary zone=canary --dry-run"));
     for line in [&show, &promote, &stop] {
-        assert_fails(&demo, line, 3, "has no canary release");
+        assert_fails(&demo, line, 3, "has had no rollout");
     }
 
-    demo.text(&start(&new, "--address 127.0.0.31,127.0.0.32"));
+    demo.text(&start(&new, "--canary 127.0.0.31,127.0.0.32"));
     wait_for_states(&demo, ["canary", "canary", "current"]);
     assert!(demo.text(&stop).contains("2 clients (127.0.0.31, 127.0.0.32)"));
     wait_for_states(&demo, ["current"; 3]);
 
-    demo.text(&start(&new, "--label zone=canary"));
+    demo.text(&start(&new, "--canary zone=canary"));
     wait_for_states(&demo, ["current", "current", "canary"]);
     let shown = demo.text(&show);
     assert!(
@@ -71,7 +68,7 @@ fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
     wait_for_states(&demo, ["current"; 3]);
 
     // An undo writes the configuration and leaves the release open.
-    demo.text(&start(&other, "--label zone=canary"));
+    demo.text(&start(&other, "--canary zone=canary"));
     demo.text(&format!("undo {}", promoted["id"].as_str().expect("an id")));
     assert_fails(&demo, &format!("{promote} --yes"), 1, "was published again");
     assert_eq!(demo.text(&get), first);

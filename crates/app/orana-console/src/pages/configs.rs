@@ -84,7 +84,7 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
     let config = OpenConfig::read(request, name).await?;
     let uses_editor = match rest {
         ["edit"] => request.action() != "discard",
-        ["check"] | ["publish", ..] | ["canary", "start" | "publish"] => true,
+        ["check"] | ["publish", ..] | ["rollout", "start" | "publish"] => true,
         _ => false,
     };
     if uses_editor {
@@ -99,13 +99,16 @@ pub(super) async fn open(request: &PageRequest, path: &[&str]) -> PageResult {
         ["history"] => history::show(&config).await,
         ["restore"] => history::review_restore(&config).await,
         ["delete"] => deletion::review_one(&config).await,
-        ["canary"] if config.has_active_rollout() => PageResponse::redirect(config.link_to("rollout")),
-        ["canary"] => canary::show(&config).await,
+        ["rollout"] if config.has_manual_stage() || config.rollout_state().is_none() => canary::show(&config).await,
         ["rollout"] => rollout::show(&config).await,
+        ["rollout", "audience"] if config.has_active_rollout() && !config.has_manual_stage() => {
+            PageResponse::redirect(config.link_to("rollout"))
+        }
+        ["rollout", "audience"] => canary::show(&config).await,
+        ["rollout", "start"] => canary::review_start(&config).await,
+        ["rollout", "publish"] => Box::pin(publish::review_canary(&config)).await,
+        ["rollout", "abort"] if config.has_manual_stage() => canary::review_abort(&config).await,
         ["rollout", action] => rollout::review_action(&config, action).await,
-        ["canary", "start"] => canary::review_start(&config).await,
-        ["canary", "stop"] => canary::review_stop(&config).await,
-        ["canary", "publish"] => Box::pin(publish::review_canary(&config)).await,
         _ => PageResponse::not_found(),
     }
 }
@@ -144,6 +147,10 @@ impl<'a> OpenConfig<'a> {
 
     fn has_active_rollout(&self) -> bool {
         self.rollout_state().is_some_and(RolloutState::is_active)
+    }
+
+    fn has_manual_stage(&self) -> bool {
+        self.release().is_some_and(|release| release.is_manual)
     }
 
     /// One of its other pages.

@@ -8,10 +8,11 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{ProblemCode, message};
-use orana_catalog::{Author, ConfigId, View};
+use orana_catalog::{Author, ConfigId, ConfigPlan, View};
 use orana_core::{Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_member::wall_time;
+use orana_state::audit::AuditNote;
 use orana_state::{AccountId, Command, CommandAction};
 use orana_transport::ApiResult;
 use tokio::time::{Instant, MissedTickBehavior};
@@ -22,7 +23,7 @@ use super::neighbors::{Neighbors, waiting_cause};
 use super::record::{OpenRollout, deletion, stored_rollouts};
 use super::recovery::{find_unrecovered, is_followed};
 use super::stages::next_stage;
-use super::transition::{PlannedTransition, Transition};
+use super::transition::{Transition, describe_step, plan_transition};
 use crate::Configs;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,7 +35,7 @@ const MAX_ROUNDS: usize = 256;
 
 fn needs_checks(rollout: &Rollout, now: Timestamp) -> bool {
     let has_followed = rollout.instances.iter().any(|one| is_followed(rollout, one, now));
-    rollout.state.is_active() || (has_followed && now - rollout.since < RETENTION)
+    rollout.audience.is_none() && (rollout.state.is_active() || (has_followed && now - rollout.since < RETENTION))
 }
 
 /// Whether the next stage has to wait for another rollout.
@@ -154,9 +155,12 @@ impl Configs {
             }
             return Ok(true);
         };
-        let apply = async |author, open, transition| {
-            let planned = PlannedTransition::new(&view, open, transition, &listeners, None)?;
-            ApiResult::Ok(system.catalog().commit(author, planned.note, planned.plan).await?)
+        let apply = async |author, mut open, transition| {
+            let change = plan_transition(view.records(), &mut open, transition, &listeners);
+            let mut plan = ConfigPlan::default();
+            change.add_to(&mut plan, &view)?;
+            let note = AuditNote::new(change.event, Some(&describe_step(&open.record.rollout)));
+            ApiResult::Ok(system.catalog().commit(author, note, plan).await?)
         };
         let applied = apply(Author::ServerFor(&stored.account), open, transition.clone());
         let Err(error) = applied.await else {

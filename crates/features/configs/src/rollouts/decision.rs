@@ -399,6 +399,7 @@ pub(super) mod tests {
             since: at(0),
             by: "ann".into(),
             reason: None,
+            audience: None,
             policy,
             stages,
             stage: 0,

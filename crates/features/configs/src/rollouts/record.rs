@@ -4,13 +4,17 @@ use std::time::Duration;
 
 use orana_access::Caller;
 use orana_api::message;
-use orana_api::rollouts::{Rollout, RolloutState};
-use orana_catalog::{CatalogError, Config, ConfigId, FeatureRecord, Records, View};
+use orana_api::rollouts::{Evidence, RequestCounts, Rollout, RolloutPolicy, RolloutState};
+use orana_catalog::{CanaryRelease, CatalogError, Config, ConfigId, FeatureRecord, Records, View};
 use orana_core::{NamespaceId, Revision, Timestamp};
+use orana_member::wall_time;
 use orana_state::system::RecordRef;
 use orana_state::{Area, Record, RecordWrite, ServiceDirectory};
 use orana_wire::nacos::content_md5;
 use serde::{Deserialize, Serialize};
+
+use super::manual_stage::record_of;
+use crate::canary::manual_release;
 
 /// How long an automatic rollback is a problem.
 const ROLLBACK_NOTICE: Duration = Duration::from_hours(1);
@@ -29,6 +33,40 @@ pub(super) struct RolloutRecord {
     pub(super) owner: Option<String>,
     /// The services whose instances are probed. The author could see them, so the checks stay within the author's scope.
     pub(super) services: Vec<ServiceDirectory>,
+}
+
+impl RolloutRecord {
+    /// A rollout of `content` that starts now, without stages.
+    pub(super) fn new(view: &View, config: &Config, content: &[u8]) -> RolloutRecord {
+        RolloutRecord {
+            base: config.changed,
+            content_md5: content_md5(content),
+            account: String::new(),
+            owner: None,
+            services: Vec::new(),
+            rollout: Rollout {
+                id: view.records().revision(),
+                revision: Revision::ZERO,
+                config: config.id.to_name(),
+                state: RolloutState::Running,
+                cause: None,
+                since: wall_time(),
+                by: String::new(),
+                reason: None,
+                audience: None,
+                policy: RolloutPolicy::default(),
+                stages: Vec::new(),
+                stage: 0,
+                instances: Vec::new(),
+                judged_by: Evidence::Nothing,
+                canary_requests: RequestCounts::default(),
+                canary_query: Vec::new(),
+                baseline_query: Vec::new(),
+                unrecovered: None,
+                added_keys: Vec::new(),
+            },
+        }
+    }
 }
 
 impl Record for RolloutRecord {
@@ -92,7 +130,7 @@ pub(super) fn active_rollouts(records: &Records, namespace: &NamespaceId) -> Vec
 
 /// The state of a config's latest rollout.
 pub(crate) fn rollout_state(view: &View, id: &ConfigId) -> Result<Option<RolloutState>, CatalogError> {
-    Ok(OpenRollout::read(view, id)?.map(|open| open.current().state))
+    Ok(OpenRollout::latest(view, id)?.map(|open| open.current().state))
 }
 
 /// The rollouts in the view that need an operator: those that are paused, were just rolled back, or have left a canary broken.
@@ -121,6 +159,35 @@ pub fn stopped_rollouts(view: &View, namespace: Option<&NamespaceId>, now: Times
 }
 
 impl OpenRollout {
+    /// A rollout that takes the place of the config's stored one, if it has any.
+    pub(super) fn replacing(view: &View, config: Config, record: RolloutRecord) -> OpenRollout {
+        let stored = view
+            .records()
+            .entry::<RolloutRecord>(&[&config.id.namespace, &record_name(&config.id)]);
+        OpenRollout {
+            changed: stored.map_or(Revision::ZERO, |stored| stored.changed),
+            config,
+            record,
+        }
+    }
+
+    /// The manual stage if there is one, and otherwise the stored rollout.
+    pub(super) fn latest(view: &View, id: &ConfigId) -> Result<Option<OpenRollout>, CatalogError> {
+        let config = view.config(id)?;
+        match manual_release(&config).map(|release| record_of(view, &config, release)) {
+            Some(record) => Ok(Some(OpenRollout::replacing(view, config, record))),
+            None => OpenRollout::read(view, id),
+        }
+    }
+
+    /// The release that has the rollout's content; `None` once another write has ended it.
+    pub(super) fn release(&self) -> Option<&CanaryRelease> {
+        match self.record.rollout.audience {
+            Some(_) => manual_release(&self.config),
+            None => self.config.staged().map(|(release, _)| release),
+        }
+    }
+
     pub(super) fn read(view: &View, id: &ConfigId) -> Result<Option<OpenRollout>, CatalogError> {
         let Some(stored) = view
             .records()
@@ -137,14 +204,18 @@ impl OpenRollout {
 
     /// Whether another write has ended the rollout, and the record does not say so yet.
     pub(super) fn is_overtaken(&self) -> bool {
-        self.record.rollout.state.is_active() && self.config.staged().is_none()
+        self.record.rollout.state.is_active() && self.release().is_none()
     }
 
     /// The rollout as clients experience it.
     pub(super) fn current(&self) -> Rollout {
         let mut rollout = self.record.rollout.clone();
-        rollout.revision = self.changed;
+        rollout.revision = self.changed.max(rollout.id);
         if self.is_overtaken() {
+            if rollout.audience.is_some() {
+                // The record was written by the same command as the release.
+                rollout.id = self.changed;
+            }
             let live = self.config.version().map(|version| content_md5(&version.content));
             (rollout.state, rollout.cause) = if live.as_ref() == Some(&self.record.content_md5) {
                 (RolloutState::Completed, None)

@@ -5,9 +5,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::configs::PutConfig;
-use orana_api::rollouts::{
-    CheckResult, Evidence, RequestCounts, Rollout, RolloutState, StartRollout, StartedRollout, WatchedInstance,
-};
+use orana_api::rollouts::{CheckResult, Rollout, RolloutPolicy, RolloutResult, StartRollout, WatchedInstance};
 use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{
     Access, Audience, Config, ConfigId, ConfigPlan, ConfigWrite, Exception, Records, StageAudience, View, is_config_of,
@@ -21,7 +19,6 @@ use orana_member::wall_time;
 use orana_state::audit::AuditNote;
 use orana_state::{RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult, shorten};
-use orana_wire::nacos::content_md5;
 
 use super::checks::evidence_of;
 use super::decision::has_signal;
@@ -33,7 +30,7 @@ use super::request_counts::metrics_sources;
 use super::stages::{next_stage, plan_stages};
 use super::transition::describe_step;
 use crate::Configs;
-use crate::canary::{check_no_rollout, open_release};
+use crate::canary::open_release;
 use crate::editing::{named_attributes, plan_put};
 use crate::planned_change::{ChangeOptions, PlannedWrite};
 
@@ -58,12 +55,22 @@ fn as_direct_publish(request: &StartRollout) -> PutConfig {
     }
 }
 
+fn check_no_automatic_rollout(config: &Config) -> ApiResult<()> {
+    if config.staged().is_none() {
+        return Ok(());
+    }
+    Err(ApiError::conflict(message!(
+        RolloutInProgress,
+        "a rollout of `{data_id}` is in progress; abort or promote it first, or publish directly",
+        data_id = config.id.display_data_id()
+    )))
+}
+
 fn check_can_start(view: &View, caller: &Caller, config: &Config) -> ApiResult<()> {
-    check_no_rollout(config)?;
     if open_release(config).is_some() {
         return Err(ApiError::conflict(message!(
             RolloutCanaryOpen,
-            "`{data_id}` has a canary release; stop or promote it first",
+            "`{data_id}` has a canary release; abort or promote it first",
             data_id = config.id.display_data_id()
         )));
     }
@@ -190,6 +197,7 @@ fn new_record(
     view: &View,
     caller: &Caller,
     request: StartRollout,
+    config: &Config,
     write: &PlannedWrite,
     owner: Option<String>,
     listeners: &StageableListeners,
@@ -204,36 +212,19 @@ fn new_record(
     } else {
         0
     });
-    Ok(RolloutRecord {
-        base: write.changed,
-        content_md5: content_md5(&request.content),
-        account: caller.account().map(|_| caller.name().to_owned()).unwrap_or_default(),
-        owner,
-        services: find_services(view, caller, id, listeners),
-        rollout: Rollout {
-            id: view.records().revision(),
-            revision: Revision::ZERO,
-            config: id.to_name(),
-            state: RolloutState::Running,
-            cause: None,
-            since: wall_time(),
-            by: caller.name().to_owned(),
-            reason: request
-                .reason
-                .filter(|reason| !reason.is_empty())
-                .map(|reason| shorten(&reason)),
-            stages: plan_stages(listeners.hosts.len(), &policy),
-            stage: 0,
-            policy,
-            instances: Vec::new(),
-            judged_by: Evidence::Nothing,
-            canary_requests: RequestCounts::default(),
-            canary_query: Vec::new(),
-            baseline_query: Vec::new(),
-            unrecovered: None,
-            added_keys,
-        },
-    })
+    let mut record = RolloutRecord::new(view, config, request.content.as_bytes());
+    record.account = caller.account().map(|_| caller.name().to_owned()).unwrap_or_default();
+    record.owner = owner;
+    record.services = find_services(view, caller, id, listeners);
+    record.rollout = Rollout {
+        by: caller.name().to_owned(),
+        reason: request.reason.as_ref().filter(|reason| !reason.is_empty()).map(shorten),
+        stages: plan_stages(listeners.hosts.len(), &policy),
+        policy,
+        added_keys,
+        ..record.rollout
+    };
+    Ok(record)
 }
 
 /// Returns the first audience, which stays `empty` while the rollout has to wait for another one.
@@ -257,17 +248,27 @@ fn enter_first_stage(
 
 impl Configs {
     /// Starts a staged rollout, or publishes the content at once if no listener can be staged.
-    pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
+    pub async fn start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<RolloutResult> {
         self.retry_on_conflict(|| Box::pin(self.try_start_rollout(caller, request.clone())))
             .await
     }
 
-    async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<StartedRollout> {
+    async fn try_start_rollout(self: &Arc<Self>, caller: &Caller, request: StartRollout) -> ApiResult<RolloutResult> {
         let (view, id) = self.open_config(caller, &request.config, Access::Write).await?;
         self.check_policy(caller, &request.policy)?;
         let config = view.config(&id)?;
-        check_can_start(&view, caller, &config)?;
+        check_no_automatic_rollout(&config)?;
         let direct = as_direct_publish(&request);
+        if let Some(audience) = &request.audience {
+            if request.policy != RolloutPolicy::default() {
+                return Err(ApiError::field(
+                    "policy",
+                    "a manual stage is never checked, so it has no policy",
+                ));
+            }
+            return Box::pin(self.start_manual_stage(view, caller, config, audience, direct)).await;
+        }
+        check_can_start(&view, caller, &config)?;
         let planned = plan_put(&config, direct.clone(), caller)?;
         let write = planned.writes[0].clone();
         let dry_run = ChangeOptions::new(true, None, None);
@@ -285,7 +286,7 @@ impl Configs {
         }
 
         let is_dry_run = request.dry_run;
-        let mut record = new_record(&view, caller, request, &write, owner, &listeners)?;
+        let mut record = new_record(&view, caller, request, &config, &write, owner, &listeners)?;
         let audience = StageAudience {
             base: record.base,
             addresses: Some(BTreeSet::new()),
@@ -301,12 +302,7 @@ impl Configs {
         let everything = self.kernel.unrestricted_view(Exception::RolloutOwner).await?;
         let audience = enter_first_stage(&mut record.rollout, audience, &listeners, everything.records());
         let choice = claim_choice(everything.records(), &id.namespace);
-        let previous = OpenRollout::read(&view, &id)?;
-        let open = OpenRollout {
-            config,
-            record,
-            changed: previous.map_or(Revision(0), |previous| previous.changed),
-        };
+        let open = OpenRollout::replacing(&view, config, record);
         if !is_dry_run {
             let release = ConfigWrite {
                 id: id.clone(),
@@ -329,7 +325,11 @@ impl Configs {
             revision: change.revision,
             ..open.record.rollout
         });
-        Ok(StartedRollout { change, rollout })
+        Ok(RolloutResult {
+            change,
+            rollout,
+            receivers: Vec::new(),
+        })
     }
 
     async fn publish_unstaged(
@@ -337,7 +337,7 @@ impl Configs {
         caller: &Caller,
         request: PutConfig,
         listeners: &StageableListeners,
-    ) -> ApiResult<StartedRollout> {
+    ) -> ApiResult<RolloutResult> {
         if listeners.hosts.is_empty() && self.kernel.may_lack_clients().await {
             let cause = message!(
                 RolloutListenersUnknown,
@@ -354,7 +354,11 @@ impl Configs {
             change.warnings.push(warning.to_string());
             change.validation_warnings.push(warning);
         }
-        Ok(StartedRollout { change, rollout: None })
+        Ok(RolloutResult {
+            change,
+            rollout: None,
+            receivers: Vec::new(),
+        })
     }
 
     async fn write_first_stage(

@@ -3,17 +3,16 @@
 
 use orana_api::rollouts::{Rollout, RolloutState};
 use orana_api::{Message, message};
-use orana_catalog::{Audience, CanaryRelease, Config, ConfigPlan, ConfigWrite, Records, StageAudience, View};
+use orana_catalog::{Audience, CanaryRelease, Config, ConfigWrite, Records, StageAudience};
 use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_member::wall_time;
-use orana_state::audit::AuditNote;
-use orana_transport::ApiResult;
 
 use super::listeners::{Participant, StageableListeners};
+use super::manual_stage::promotion_write;
 use super::neighbors::{Neighbors, claim_choice};
 use super::record::OpenRollout;
 use super::stages::{enter_stage, next_stage};
-use crate::planned_change::{PlannedChange, PlannedWrite};
+use crate::planned_change::PlannedChange;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Transition {
@@ -62,8 +61,9 @@ fn rewrite(config: &Config, release: &CanaryRelease, audience: Option<StageAudie
     }
 }
 
-/// Updates the record in `open`, and returns the writes.
-fn plan_transition(
+/// Updates the record in `open`, and returns the writes. One command publishes the content and removes the release, so the
+/// canaries never fall back to the previous content in between.
+pub(super) fn plan_transition(
     records: &Records,
     open: &mut OpenRollout,
     transition: Transition,
@@ -71,6 +71,7 @@ fn plan_transition(
 ) -> PlannedChange {
     let now = wall_time();
     let current = open.current();
+    let release = open.release().cloned();
     let config = &open.config;
     let rollout = &mut open.record.rollout;
     let event = match transition.step() {
@@ -100,20 +101,29 @@ fn plan_transition(
                 change.canary_writes.push(rewrite(config, release, Some(audience)));
             }
         }
-        (_, Some((release, _))) => {
-            change.canary_writes.push(rewrite(config, release, None));
-            if transition == Transition::Complete {
-                change
-                    .writes
-                    .push(PlannedWrite::new(config, Some(release.stored.version.clone())));
+        _ => match &release {
+            Some(release) => {
+                // A Nacos client may have added a release by address to one by label.
+                change.end_canary_release(config);
+                for ending in change
+                    .canary_writes
+                    .iter_mut()
+                    .filter(|one| one.audience.as_ref() == Some(&release.audience))
+                {
+                    ending.expected = Some(release.changed);
+                }
+                if transition == Transition::Complete {
+                    change.promoted = Some(release.audience.clone());
+                    change.writes.push(promotion_write(config, release));
+                }
             }
-        }
-        (_, None) => {
-            let leftover = config.overtaken.iter();
-            change
-                .canary_writes
-                .extend(leftover.map(|release| rewrite(config, release, None)));
-        }
+            None => {
+                let leftover = config.overtaken.iter();
+                change
+                    .canary_writes
+                    .extend(leftover.map(|release| rewrite(config, release, None)));
+            }
+        },
     }
     (rollout.state, rollout.cause) = match transition {
         Transition::Advance | Transition::Resume => (RolloutState::Running, None),
@@ -145,30 +155,5 @@ pub(super) fn describe_step(rollout: &Rollout) -> String {
             Some(reason) => format!("rollout by {}: {reason}", rollout.by),
             None => format!("rollout by {}", rollout.by),
         },
-    }
-}
-
-/// The audited command of one transition. The caller of the view on which it was planned may commit it.
-pub(super) struct PlannedTransition {
-    pub(super) note: AuditNote,
-    pub(super) plan: ConfigPlan,
-    /// The rollout after the transition, except for its revision.
-    pub(super) rollout: Rollout,
-}
-
-impl PlannedTransition {
-    pub(super) fn new(
-        view: &View,
-        mut open: OpenRollout,
-        transition: Transition,
-        listeners: &StageableListeners,
-        reason: Option<&str>,
-    ) -> ApiResult<PlannedTransition> {
-        let change = plan_transition(view.records(), &mut open, transition, listeners);
-        let mut plan = ConfigPlan::default();
-        change.add_to(&mut plan, view)?;
-        let rollout = open.record.rollout;
-        let note = AuditNote::new(change.event, Some(reason.unwrap_or(&describe_step(&rollout))));
-        Ok(PlannedTransition { note, plan, rollout })
     }
 }

@@ -51,10 +51,7 @@ pub(crate) fn type_of_change(entry: &AuditEntry) -> Option<EventType> {
         AuditEvent::RoutingChanged { .. } => EventType::Rule,
         _ if first_config.as_ref().is_some_and(|id| id.is_rule()) => EventType::Rule,
         _ if first_config.is_some() => EventType::Config,
-        AuditEvent::CanaryStarted(_)
-        | AuditEvent::CanaryStopped(_)
-        | AuditEvent::RolloutChanged { .. }
-        | AuditEvent::RolloutPolicyChanged { .. } => EventType::Config,
+        AuditEvent::RolloutChanged { .. } | AuditEvent::RolloutPolicyChanged { .. } => EventType::Config,
         AuditEvent::GateChanged { .. }
         | AuditEvent::ProbePolicyChanged { .. }
         | AuditEvent::ServiceUpdated(_)

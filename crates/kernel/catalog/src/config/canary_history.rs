@@ -62,12 +62,9 @@ fn release_history(state: &State, id: &ConfigId, name: &str) -> Result<Vec<Canar
             None => break,
         };
         let audit = state.audit_header(after.zxid);
-        let is_promotion = audit.as_ref().is_some_and(|audit| {
-            matches!(
-                audit.note.event,
-                AuditEvent::CanaryPromoted(_) | AuditEvent::RolloutCompleted(_)
-            )
-        });
+        let is_promotion = audit
+            .as_ref()
+            .is_some_and(|audit| matches!(audit.note.event, AuditEvent::RolloutCompleted(_)));
         let (kind, shown) = match before {
             None => (CanaryEventKind::Started, after),
             Some(_) if !after.data.is_empty() => (CanaryEventKind::Updated, after),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orana_access::{AccessDenied, Caller, Role};
 use orana_core::Revision;
-use orana_core::audit::AuditEvent;
+use orana_core::audit::{AuditEvent, RolloutStep};
 use orana_state::audit::{AuditNote, AuditedChange};
 use orana_state::config_attributes::{AttributeRecord, AttributeWrite};
 use orana_state::{
@@ -392,8 +392,14 @@ impl Publication {
         match (&self.audience, &self.patch) {
             (None, Some(_)) => AuditEvent::ConfigPublished(config),
             (None, None) => AuditEvent::ConfigsDeleted(vec![config]),
-            (Some(_), Some(_)) => AuditEvent::CanaryStarted(config),
-            (Some(_), None) => AuditEvent::CanaryStopped(config),
+            (Some(_), Some(_)) => AuditEvent::RolloutChanged {
+                config,
+                step: RolloutStep::Started,
+            },
+            (Some(_), None) => AuditEvent::RolloutChanged {
+                config,
+                step: RolloutStep::Aborted,
+            },
         }
     }
 }

@@ -6,8 +6,8 @@ use orana_core::{Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::{ConfigName, VersionSummary};
-use crate::changes::{ChangeResult, ValueChange};
-use crate::{Message, Protocol, TimeSpan};
+use crate::Protocol;
+use crate::changes::ValueChange;
 
 /// A client that listens to a configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -99,10 +99,12 @@ impl ListenerCounts {
     }
 }
 
-/// An active canary release.
+/// The canaries of a rollout in progress.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct CanaryRelease {
+    /// Whether they are those of a manual stage.
+    pub is_manual: bool,
     /// The addresses of its clients; empty if it selects them by label.
     pub addresses: Vec<String>,
     /// The label of its clients, as `KEY=VALUE`.
@@ -113,90 +115,13 @@ pub struct CanaryRelease {
     /// written since.
     #[serde(default)]
     pub base_etag: String,
-    /// Changes whenever the release does. The value for `canary_etag` of a promotion.
-    #[serde(default)]
-    pub etag: String,
+    /// The number of the command that last changed it. For a manual stage, this is the `id` of its rollout.
+    pub revision: Revision,
     /// Its author.
     pub user: Option<String>,
     /// The reason that the author has given.
     pub reason: Option<String>,
 }
-
-/// Releases content to some Nacos clients first. It replaces an active canary release. Name `addresses` or `label`.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct StartCanaryRelease {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigName,
-    /// The content for those clients. It must be UTF-8, because Nacos clients cannot receive anything else.
-    #[serde(skip)]
-    pub content: String,
-    /// Their reported IP addresses, with commas between them. The address of a listener's connection, also with
-    /// its port, stands for the address that this listener has reported.
-    #[serde(default)]
-    pub addresses: String,
-    /// Their label, as `KEY=VALUE`.
-    pub label: Option<String>,
-    /// Publishes a Dubbo rule even if it is invalid, and reports the error as a warning. Other configs never need this.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub force: bool,
-    /// Only shows the effect.
-    #[serde(default)]
-    pub dry_run: bool,
-    /// For the audit log.
-    pub reason: Option<String>,
-}
-endpoint!(
-    StartCanaryRelease => CanaryResult, PUT "/v1/configs/{namespace}/{group}/{data_id}/canary", Text,
-    path(config), text(content), dry_run(dry_run)
-);
-
-/// Stops a canary release.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct EndCanaryRelease {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigName,
-    /// For the audit log.
-    pub reason: Option<String>,
-}
-endpoint!(
-    EndCanaryRelease => CanaryResult, DELETE "/v1/configs/{namespace}/{group}/{data_id}/canary", Query,
-    path(config)
-);
-
-/// Publishes the canary content and its data key to all clients, and stops the release, in one atomic change.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(deny_unknown_fields)]
-pub struct PromoteCanaryRelease {
-    /// The configuration.
-    #[serde(skip)]
-    pub config: ConfigName,
-    /// The `etag` that the release must have, so that only reviewed content is promoted.
-    pub canary_etag: Option<String>,
-    /// The `etag` that the configuration must have. Required to overwrite a version published during the release.
-    pub if_match: Option<String>,
-    /// Publishes a Dubbo rule even if it is invalid, and reports the error as a warning. Other configs never need this.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub force: bool,
-    /// Only shows the effect.
-    #[serde(default)]
-    pub dry_run: bool,
-    /// The server undoes the change after this time.
-    pub revert_after: Option<TimeSpan>,
-    /// For the audit log.
-    pub reason: Option<String>,
-}
-endpoint!(
-    PromoteCanaryRelease => ChangeResult,
-    POST "/v1/configs/{namespace}/{group}/{data_id}/canary/promote",
-    Json, path(config), dry_run(dry_run)
-);
 
 /// What happened to a canary release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -246,20 +171,4 @@ impl CanaryEvent {
     pub fn audience(&self) -> String {
         self.label.clone().unwrap_or_else(|| self.addresses.join(", "))
     }
-}
-
-/// The start or the end of a canary release.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct CanaryResult {
-    /// The number of the command, or of the latest one after a dry run.
-    pub revision: Revision,
-    /// Warnings about the syntax of the content, and about addresses or a label that no listener has.
-    pub warnings: Vec<String>,
-    /// The same with codes and arguments.
-    #[serde(default)]
-    pub validation_warnings: Vec<Message>,
-    /// The listeners that get the canary content; at the end of a release, those that had it.
-    #[serde(default)]
-    pub receivers: Vec<ConfigListener>,
 }

@@ -16,9 +16,6 @@ impl AuditEvent {
             Self::ConfigsImported { .. } => "import",
             Self::ConfigsCloned { .. } => "clone",
             Self::ConfigsExported { .. } => "export",
-            Self::CanaryStarted(_) => "canary release",
-            Self::CanaryStopped(_) => "end canary release",
-            Self::CanaryPromoted(_) => "promote canary release",
             Self::RolloutChanged { step, .. } => step.action(),
             Self::RolloutCompleted(_) => "complete rollout",
             Self::RolloutPolicyChanged { deleted: false, .. } => "set rollout policy",
@@ -94,11 +91,7 @@ impl AuditEvent {
             | Self::ConfigRestored(config)
             | Self::RuleEnabled(config)
             | Self::RuleDisabled(config) => config.data_id.clone(),
-            Self::RolloutChanged { config, .. }
-            | Self::RolloutCompleted(config)
-            | Self::CanaryStarted(config)
-            | Self::CanaryStopped(config)
-            | Self::CanaryPromoted(config) => {
+            Self::RolloutChanged { config, .. } | Self::RolloutCompleted(config) => {
                 format!("{}/{}/{}", config.namespace, config.group, config.data_id)
             }
             Self::ConfigsExported { namespace }

@@ -29,12 +29,12 @@ impl ConfigName {
     }
 }
 
-/// A step of a staged rollout.
+/// A step of a rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RolloutStep {
-    /// The first canary got the new content.
+    /// It started, or its manual stage was replaced.
     Started,
     /// The next stage began.
     Advanced,

@@ -54,7 +54,10 @@ fn an_event_keeps_its_namespace_whatever_its_names_contain() {
             AuditEvent::InstanceDisabled(instance("shop")),
             "disable instance h:1 of shop@G@dev",
         ),
-        (AuditEvent::CanaryStarted(config()), "canary release dev/G/shop.yaml"),
+        (
+            AuditEvent::RolloutCompleted(config()),
+            "complete rollout dev/G/shop.yaml",
+        ),
         (AuditEvent::DrainStarted(drain()), "drain h:1@dev"),
     ] {
         assert_eq!(event.to_string(), text);
@@ -73,8 +76,17 @@ fn only_new_versions_and_started_drains_can_be_undone() {
     let started = drain();
     for (event, expected) in [
         (AuditEvent::ConfigPublished(config()), Some(UndoAction::RestoreVersions)),
-        (AuditEvent::CanaryPromoted(config()), Some(UndoAction::RestoreVersions)),
-        (AuditEvent::CanaryStarted(config()), None),
+        (
+            AuditEvent::RolloutCompleted(config()),
+            Some(UndoAction::RestoreVersions),
+        ),
+        (
+            AuditEvent::RolloutChanged {
+                config: config(),
+                step: RolloutStep::Started,
+            },
+            None,
+        ),
         (AuditEvent::DrainStarted(drain()), Some(UndoAction::EndDrain(&started))),
         (AuditEvent::DrainDenied(drain()), None),
     ] {

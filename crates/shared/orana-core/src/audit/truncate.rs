@@ -15,9 +15,6 @@ impl AuditEvent {
             Self::ConfigPublished(config)
             | Self::ConfigRolledBack(config)
             | Self::ConfigRestored(config)
-            | Self::CanaryStarted(config)
-            | Self::CanaryStopped(config)
-            | Self::CanaryPromoted(config)
             | Self::RolloutChanged { config, .. }
             | Self::RolloutCompleted(config)
             | Self::RuleEnabled(config)

@@ -135,11 +135,12 @@ module.exports = {
     await operator.sees('1 of 3 clients has the canary content');
     await haveCanaryContent(shop, '', [other]);
     assert.equal(await served(shop, '', PAYMENT), before);
-    await operator.open('Stop canary release');
-    await operator.confirm('Stop canary release');
+    await operator.open('Abort canary release');
+    await operator.confirm('Abort canary release');
     await haveCanaryContent(shop, '', []);
 
-    await operator.open(/^\s*Canary release/);
+    await operator.open(/^\s*Rollout/);
+    await operator.open('New canary release');
     await operator.check('By label');
     await operator.type('Label', 'zone=canary');
     await operator.open('Start canary release');

@@ -1,10 +1,12 @@
-//! Publishes a config through a staged rollout, if the command line or the namespace asks for one.
+//! Publishes a config through a rollout, if the command line or the namespace asks for one.
 
 use clap::Args;
-use orana_api::configs::{ConfigName, PutConfig};
-use orana_api::rollouts::{ListRolloutPolicies, RolloutPolicy, StartRollout};
+use orana_api::TextList;
+use orana_api::configs::{ConfigListener, ConfigName, PutConfig};
+use orana_api::rollouts::{CanaryAudience, ListRolloutPolicies, RolloutPolicy, StartRollout};
 
 use super::name::{ConfigScope, is_rule_key};
+use super::read::listener_host;
 use super::write::ChangeArgs;
 use crate::command::rollout::{PolicyArgs, describe_plan, wait};
 use crate::failure::{CommandError, FailureKind};
@@ -17,6 +19,9 @@ pub(super) struct StagingArgs {
     /// Give the change to one instance, then a percentage, then all, and roll it back if they fail
     #[arg(long)]
     rollout: bool,
+    /// Give the change only to the clients with these IP addresses or this KEY=VALUE label, until you promote or abort it
+    #[arg(long, value_name = "IP,…|KEY=VALUE", conflicts_with_all = ["now", "wait", "no_wait", "PolicyArgs"])]
+    canary: Option<String>,
     /// Publish to all clients at once, even if the namespace uses rollouts by default
     #[arg(long, conflicts_with_all = ["rollout", "wait", "no_wait", "PolicyArgs"])]
     now: bool,
@@ -43,6 +48,25 @@ fn has_default_policy(scope: &ConfigScope<'_>, config: &ConfigName) -> Result<bo
     Ok(policies.iter().any(|policy| policy.namespace == config.namespace))
 }
 
+fn parse_audience(text: &str) -> CanaryAudience {
+    let is_label = text.contains('=');
+    CanaryAudience {
+        addresses: if is_label { Vec::new() } else { TextList::split(text).0 },
+        label: is_label.then(|| text.to_owned()),
+    }
+}
+
+/// Such as `2 clients (10.0.0.5, 10.0.0.6)`.
+pub(in crate::command) fn describe_clients<'a>(listeners: impl IntoIterator<Item = &'a ConfigListener>) -> String {
+    let mut hosts: Vec<String> = listeners.into_iter().map(listener_host).collect();
+    hosts.sort();
+    match hosts.as_slice() {
+        [] => "no client".to_owned(),
+        [only] => format!("1 client ({only})"),
+        _ => format!("{} clients ({})", hosts.len(), hosts.join(", ")),
+    }
+}
+
 impl StagingArgs {
     pub(super) fn publish(
         &self,
@@ -50,9 +74,9 @@ impl StagingArgs {
         change: &ChangeArgs,
         write: &PutConfig,
     ) -> Result<(), CommandError> {
-        let is_default = !self.now && has_default_policy(scope, &write.config)?;
+        let is_default = !self.now && self.canary.is_none() && has_default_policy(scope, &write.config)?;
         let policy = self.policy.to_policy();
-        if !self.rollout && !is_default {
+        if !self.rollout && !is_default && self.canary.is_none() {
             if policy != RolloutPolicy::default() {
                 return Err(usage("the options of a rollout policy need `--rollout`"));
             }
@@ -77,6 +101,7 @@ impl StagingArgs {
             application: write.application.clone(),
             if_match: write.if_match.clone(),
             if_none_match: write.if_none_match.clone(),
+            audience: self.canary.as_deref().map(parse_audience),
             policy: policy.clone(),
             force: change.allows_invalid_rules(),
             dry_run,
@@ -84,9 +109,11 @@ impl StagingArgs {
         };
         let client = scope.client;
         if !change.dry_run {
-            change
-                .confirmation
-                .ask_if_risky(|| Ok(client.send(&request(true))?.change))?;
+            let plan = client.send(&request(true))?;
+            if self.canary.is_some() && plan.receivers.is_empty() {
+                change.confirmation.ask("this release reaches no listening client")?;
+            }
+            change.confirmation.ask_if_risky(|| Ok(plan.change))?;
         }
         let started = client.send(&request(change.dry_run))?;
         let Some(rollout) = &started.rollout else {
@@ -106,7 +133,11 @@ impl StagingArgs {
                 print::diff(&format!("--- {}\n{}", write.name.data_id, write.diff))?;
             }
         }
-        let (plan, name) = (describe_plan(rollout), &rollout.config);
+        let name = &rollout.config;
+        let plan = match rollout.audience {
+            Some(_) => describe_clients(&started.receivers),
+            None => describe_plan(rollout),
+        };
         if waits {
             print::note(format_args!(
                 "started a rollout to {plan}; it continues if you interrupt this command"
@@ -115,6 +146,11 @@ impl StagingArgs {
         }
         let message = if change.dry_run {
             format!("this would reach {plan}; nothing was written")
+        } else if rollout.audience.is_some() {
+            format!(
+                "released to {plan} in namespace `{}`; end it with `orana rollout promote` or `abort`",
+                name.namespace
+            )
         } else {
             format!(
                 "started a rollout to {plan}; follow it with `orana rollout get {}/{}/{} --wait`",

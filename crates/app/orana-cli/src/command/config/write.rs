@@ -18,15 +18,15 @@ use crate::terminal::print;
 
 /// The options of each change.
 #[derive(Args)]
-pub(super) struct ChangeArgs {
+pub(in crate::command) struct ChangeArgs {
     /// Show the diff and any warnings without changing anything
     #[arg(long)]
-    pub(super) dry_run: bool,
+    pub(in crate::command) dry_run: bool,
     /// Reason for the audit log
     #[arg(long)]
-    pub(super) reason: Option<String>,
+    pub(in crate::command) reason: Option<String>,
     #[command(flatten)]
-    pub(super) confirmation: ConfirmationArgs,
+    pub(in crate::command) confirmation: ConfirmationArgs,
 }
 
 #[derive(Args)]
@@ -106,12 +106,12 @@ pub(super) fn read_text(file: &Path) -> Result<ContentBytes, CommandError> {
 
 impl ChangeArgs {
     /// A real change asks for confirmation instead of failing. `--dry-run` still fails, so that scripts can lint rules.
-    pub(super) fn allows_invalid_rules(&self) -> bool {
+    pub(in crate::command) fn allows_invalid_rules(&self) -> bool {
         !self.dry_run
     }
 
     /// `send` makes the change, or a dry run if its argument is true.
-    pub(super) fn apply(
+    pub(in crate::command) fn apply(
         &self,
         scope: &ConfigScope<'_>,
         outcome: &str,

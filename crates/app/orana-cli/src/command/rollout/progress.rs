@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use orana_api::configs::GetConfig;
 use orana_api::rollouts::{
-    CheckResult, CheckSpan, DEFAULT_PERCENT, Evidence, GetRollout, Rollout, RolloutPolicy, RolloutState,
-    WatchedInstance,
+    CheckResult, CheckSpan, DEFAULT_PERCENT, Evidence, GetRollout, Rollout, RolloutDetails, RolloutPolicy,
+    RolloutState, WatchedInstance,
 };
-use orana_member::wall_time;
 
 use crate::args::operator_args::OperatorArgs;
+use crate::command::config::describe_clients;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 use crate::terminal::table_cell::{TableCell, row};
@@ -102,7 +103,7 @@ fn describe_evidence(rollout: &Rollout) -> &'static str {
         }
         Evidence::HealthWithoutTraffic => "judged by health only, because too few requests were seen",
         Evidence::Health => "judged by health only, because the canaries expose no request counts",
-        Evidence::Nothing => "judged by nothing",
+        Evidence::Operator | Evidence::Nothing => "judged by nothing",
     }
 }
 
@@ -112,9 +113,13 @@ pub(super) fn summary(rollout: &Rollout) -> String {
         "the rollout of `{}` in namespace `{}`",
         rollout.config.data_id, rollout.config.namespace
     );
-    let stage = format!("stage {} of {}", rollout.stage + 1, rollout.stages.len());
+    let stage = match &rollout.audience {
+        Some(audience) => format!("its manual stage for {audience}"),
+        None => format!("stage {} of {}", rollout.stage + 1, rollout.stages.len()),
+    };
     let cause = rollout.cause.as_ref().map(ToString::to_string).unwrap_or_default();
     let mut parts = vec![match rollout.state {
+        RolloutState::Running if rollout.audience.is_some() => format!("{name} is in {stage}"),
         RolloutState::Running if rollout.cause.is_some() => format!("{name} is in {stage}: {cause}"),
         RolloutState::Running => format!("{name} is in {stage} until {}", rollout.bake_ends_at().text()),
         RolloutState::Paused => format!("{name} is paused in {stage}: {cause}"),
@@ -122,6 +127,9 @@ pub(super) fn summary(rollout: &Rollout) -> String {
         RolloutState::RolledBack => format!("{name} was rolled back in {stage}: {cause}"),
         RolloutState::Aborted | RolloutState::Superseded => format!("{name} ended in {stage}: {cause}"),
     }];
+    if rollout.audience.is_some() {
+        return parts.remove(0);
+    }
     if rollout.state.is_active() {
         parts.extend(
             [true, false]
@@ -149,7 +157,23 @@ pub(super) fn summary(rollout: &Rollout) -> String {
     parts.join("; ")
 }
 
-pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), CommandError> {
+/// Who has the content of a manual stage, and how it differs.
+fn show_canaries(client: &OperatorArgs, details: &RolloutDetails) -> Result<(), CommandError> {
+    if details.rollout.state.is_active() {
+        let stored = client.send(&GetConfig {
+            config: details.rollout.config.clone(),
+        })?;
+        if stored.canary.is_some_and(|release| release.base_etag != stored.etag) {
+            print::note("warning: the content for all clients was published again after the start of this release");
+        }
+        let receivers = stored.listeners.iter().filter(|listener| listener.canary);
+        print::text(&format!("reaches {}", describe_clients(receivers)))?;
+    }
+    print::diff(details.diff.as_deref().unwrap_or_default())
+}
+
+pub(super) fn show(client: &OperatorArgs, details: &RolloutDetails) -> Result<(), CommandError> {
+    let rollout = &details.rollout;
     if client.is_structured() {
         return client.print(rollout);
     }
@@ -158,6 +182,15 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
         .as_ref()
         .map(|reason| format!(": {reason}"))
         .unwrap_or_default();
+    if rollout.audience.is_some() {
+        print::text(&format!(
+            "{}\nsince {} by {}{reason}",
+            summary(rollout),
+            rollout.since.text(),
+            rollout.by
+        ))?;
+        return show_canaries(client, details);
+    }
     print::text(&format!(
         "{}\nstarted by {}{reason}\nstages: {}\npolicy: {}\n",
         summary(rollout),
@@ -211,8 +244,7 @@ pub(super) fn show(client: &OperatorArgs, rollout: &Rollout) -> Result<(), Comma
 }
 
 fn is_recovering(rollout: &Rollout) -> bool {
-    let is_recent = wall_time() - rollout.since < MAX_RECOVERY_WAIT;
-    rollout.state.is_taken_back() && rollout.unrecovered.is_none() && !rollout.instances.is_empty() && is_recent
+    rollout.state.is_taken_back() && rollout.unrecovered.is_none() && !rollout.instances.is_empty()
 }
 
 /// Prints each change until the rollout has stopped, and it is known whether its canaries have recovered. Fails unless
@@ -224,7 +256,13 @@ pub(in crate::command) fn wait(client: &OperatorArgs, mut rollout: Rollout) -> R
     };
     let mut shown = String::new();
     let mut answered_at = Instant::now();
-    while rollout.state == RolloutState::Running || is_recovering(&rollout) {
+    let mut running_at = Instant::now();
+    while rollout.state == RolloutState::Running
+        || (is_recovering(&rollout) && running_at.elapsed() < MAX_RECOVERY_WAIT)
+    {
+        if rollout.state == RolloutState::Running {
+            running_at = Instant::now();
+        }
         let progress = summary(&rollout);
         if progress != shown {
             print::note(&progress);

@@ -1,12 +1,11 @@
-//! The canary release of a configuration: the choice of its clients, its text, and the reviews of its start and end.
+//! The rollout page for a manual stage: the choice of its clients, its text, and the reviews of its start and end.
 
 use std::collections::BTreeMap;
 
 use askama::Template;
 use orana_api::TextList;
-use orana_api::configs::{
-    CanaryRelease, CanaryResult, ConfigListener, EndCanaryRelease, GetDraft, ListenerCounts, StartCanaryRelease,
-};
+use orana_api::configs::{CanaryRelease, ConfigListener, GetDraft, ListenerCounts};
+use orana_api::rollouts::{CanaryAudience, ChangeRollout, RolloutAction, StartRollout};
 
 use super::OpenConfig;
 use super::changes::{self, Preview};
@@ -139,7 +138,7 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
     let template = CanaryTemplate {
         request,
         config,
-        header: config.header("canary", actions),
+        header: config.header("rollout", actions),
         release,
         edit,
         listeners: selectable().take(MAX_ROWS).collect(),
@@ -149,50 +148,42 @@ pub(super) async fn show(config: &OpenConfig<'_>) -> PageResult {
 }
 
 /// For the clients that the form selects, or else for those of the open release.
-fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartCanaryRelease {
+fn requested_release(config: &OpenConfig<'_>, edit: &Edit) -> StartRollout {
     let request = config.request;
-    let mut start = StartCanaryRelease {
+    let mut audience = CanaryAudience::default();
+    match (request.value("by"), config.release()) {
+        ("label", _) => audience.label = Some(request.value("label").to_owned()),
+        ("", Some(release)) => {
+            audience.addresses.clone_from(&release.addresses);
+            audience.label.clone_from(&release.label);
+        }
+        _ => audience.addresses = request.list("address").map(|TextList(list)| list).unwrap_or_default(),
+    }
+    StartRollout {
         config: config.path(),
         content: edit.content.clone(),
+        audience: Some(audience),
         reason: request.text("reason"),
         // The review asks for confirmation if a rule is invalid.
         force: true,
-        ..StartCanaryRelease::default()
-    };
-    match (request.value("by"), config.release()) {
-        ("label", _) => start.label = Some(request.value("label").to_owned()),
-        ("", Some(release)) => {
-            start.addresses = release.addresses.join(",");
-            start.label.clone_from(&release.label);
-        }
-        _ => {
-            start.addresses = request
-                .list("address")
-                .map(|TextList(list)| list.join(","))
-                .unwrap_or_default()
-        }
+        ..StartRollout::default()
     }
-    start
-}
-
-fn change_id(result: CanaryResult) -> Option<String> {
-    Some(result.revision.to_string())
 }
 
 pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(edit) = Edit::posted(config) else {
-        return PageResponse::redirect(config.link_to("canary"));
+        return PageResponse::redirect(config.link_to("rollout"));
     };
     let start = requested_release(config, &edit);
-    let dry_run = StartCanaryRelease {
+    let dry_run = StartRollout {
         dry_run: true,
         ..start.clone()
     };
     let mut preview = Preview::default();
     match request.call_quietly(&dry_run).await {
         Ok(tried) => {
-            preview.add_warnings(request, &tried.validation_warnings);
+            preview.add_warnings(request, &tried.change.validation_warnings);
             preview.receivers = tried.receivers;
         }
         Err(problem) => preview = Preview::rejected(problem)?,
@@ -218,19 +209,19 @@ pub(super) async fn review_start(config: &OpenConfig<'_>) -> PageResult {
         subtitle: request.say("configs-canary-hint").html(),
         body: Html::join([edit.fields(request), request.posted_fields(&AUDIENCE_FIELDS)], ""),
         confirm: Some(confirm.html()),
-        back: config.link_to("canary"),
+        back: config.link_to("rollout/audience"),
         width: ReviewWidth::Wide,
         ..Review::default()
     };
     // The page of the release is its own confirmation.
-    let next = config.link_to("canary").to_string();
+    let next = config.link_to("rollout").to_string();
     preview.conclude(request, review, &start, |_| None, &next).await
 }
 
-pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
+pub(super) async fn review_abort(config: &OpenConfig<'_>) -> PageResult {
     let request = config.request;
     let Some(content) = config.canary_content() else {
-        return PageResponse::redirect(config.link_to("canary"));
+        return PageResponse::redirect(config.link_to("rollout"));
     };
     let mut preview = Preview::default();
     let unified = orana_diff::unified_diff(content, &config.content());
@@ -249,14 +240,18 @@ pub(super) async fn review_stop(config: &OpenConfig<'_>) -> PageResult {
             .html(),
         subtitle: request.say("configs-canary-stop-hint").html(),
         confirm: request.may_operate().then(|| request.say("configs-canary-stop").html()),
-        back: config.link_to("canary"),
+        back: config.link_to("rollout"),
         width: ReviewWidth::Wide,
         ..Review::default()
     };
-    let end = EndCanaryRelease {
+    let end = ChangeRollout {
         config: config.path(),
+        action: RolloutAction::Abort,
         reason: request.text("reason"),
+        ..ChangeRollout::default()
     };
     let next = config.link_to("listeners").to_string();
-    preview.conclude(request, review, &end, change_id, &next).await
+    preview
+        .conclude(request, review, &end, |result| result.change.id, &next)
+        .await
 }

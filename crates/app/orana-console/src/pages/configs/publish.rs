@@ -1,8 +1,8 @@
 //! The review before an edit or canary content is published to all clients.
 
 use askama::Template;
-use orana_api::configs::{PromoteCanaryRelease, PutConfig};
-use orana_api::rollouts::{RolloutPolicy, StartRollout, StartedRollout};
+use orana_api::configs::PutConfig;
+use orana_api::rollouts::{ChangeRollout, RolloutAction, RolloutPolicy, RolloutResult, StartRollout};
 use orana_api::{MessageCode, Problem, ProblemCode, TextList, message};
 
 use super::changes::{self, Preview};
@@ -124,17 +124,19 @@ fn add_checks(config: &OpenConfig<'_>, write: &PutConfig, preview: &mut Preview,
 
 /// The promotion that replaces `write`, if that would publish exactly the canary release. Unlike a plain write, a
 /// promotion carries the data key and the attributes of the release.
-fn as_promotion(config: &OpenConfig<'_>, write: &PutConfig) -> Option<PromoteCanaryRelease> {
-    let release = config.release()?;
+fn as_promotion(config: &OpenConfig<'_>, write: &PutConfig) -> Option<ChangeRollout> {
+    let release = config.release().filter(|release| release.is_manual)?;
     let edits_attributes = ATTRIBUTE_FIELDS
         .iter()
         .any(|name| config.request.form.get(name).is_some());
     if edits_attributes || write.content != config.canary_content()? {
         return None;
     }
-    Some(PromoteCanaryRelease {
+    Some(ChangeRollout {
         config: config.path(),
-        canary_etag: Some(release.etag.clone()),
+        action: RolloutAction::Promote,
+        id: Some(release.revision),
+        time_only: false,
         if_match: write.if_match.clone(),
         force: write.force,
         dry_run: write.dry_run,
@@ -164,7 +166,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     }
     let promotion = as_promotion(config, &write);
     let mut tried = match as_promotion(config, &dry_run) {
-        Some(dry_run) => request.call_quietly(&dry_run).await,
+        Some(dry_run) => request.call_quietly(&dry_run).await.map(|result| result.change),
         None => request.call_quietly(&dry_run).await.map(|written| written.change),
     };
     let is_canary_content = config.canary_content() == Some(edit.content.as_str());
@@ -192,12 +194,12 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
 
     let is_possible = preview.problem.is_none() && !preview.is_empty && request.may_operate();
     let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];
-    if let Some(etag) = promotion
-        .as_ref()
-        .and_then(|promotion| promotion.canary_etag.as_deref())
-    {
-        fields.push(request.hidden_field("canary_etag", etag));
-    }
+    fields.extend(
+        promotion
+            .iter()
+            .filter_map(|promotion| promotion.id)
+            .map(|id| request.hidden_field("rollout_id", id)),
+    );
     if is_possible {
         let delays = &REVERT_DELAYS;
         fields.push(Html::of(&PublishPart::Revert { request, delays }));
@@ -233,7 +235,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
     let next = config.link().to_string();
     if let Some(promotion) = &promotion {
         return preview
-            .conclude(request, review, promotion, |change| change.id, &next)
+            .conclude(request, review, promotion, |result| result.change.id, &next)
             .await;
     }
     preview
@@ -245,7 +247,7 @@ async fn review(config: &OpenConfig<'_>, edit: &Edit, is_merged: bool) -> PageRe
 async fn rollout_policy(config: &OpenConfig<'_>) -> ApiResult<Option<RolloutPolicy>> {
     let request = config.request;
     let way = request.path.rsplit_once("/publish/").map(|(_, way)| way);
-    let is_default = !config.is_rule() && !request.path.ends_with("/canary/publish");
+    let is_default = !config.is_rule() && !request.path.ends_with("/rollout/publish");
     if way == Some("now") || (way != Some("staged") && !is_default) {
         return Ok(None);
     }
@@ -270,20 +272,32 @@ async fn review_rollout(
         application: write.application.clone(),
         if_match: write.if_match.clone(),
         if_none_match: write.if_none_match.clone(),
+        audience: None,
         policy: posted_policy(request)?,
         force: write.force,
         dry_run: false,
         reason: write.reason.clone(),
     };
-    let dry_run = StartRollout {
+    let mut dry_run = StartRollout {
         dry_run: true,
         ..start.clone()
     };
-    let tried = request.call_quietly(&dry_run).await;
+    let mut tried = request.call_quietly(&dry_run).await;
+    // The form must stay, so that the operator can choose to advance on time alone.
+    let cause = tried.as_ref().err().and_then(|problem| problem.cause.clone());
+    let blindness = cause.filter(|cause| cause.code == MessageCode::RolloutBlind);
+    if blindness.is_some() {
+        dry_run.policy.time_only = Some(true);
+        tried = request.call_quietly(&dry_run).await;
+    }
     let planned = tried.as_ref().ok().and_then(|started| started.rollout.clone());
     let mut preview = Preview::of(request, tried.map(|started| started.change)).await?;
     if is_merged {
         config.hold_back_merged(&mut preview);
+    }
+    if let Some(cause) = blindness {
+        preview.is_preserved = true;
+        preview.add_warnings(request, &[*cause]);
     }
     check_attributes(config, &write, &mut preview);
     let mut fields = vec![edit.fields(request), request.posted_fields(&ATTRIBUTE_FIELDS)];
@@ -319,7 +333,7 @@ async fn review_rollout(
         width: ReviewWidth::Wide,
         ..Review::default()
     };
-    let id_of = |started: StartedRollout| started.change.id;
+    let id_of = |started: RolloutResult| started.change.id;
     preview
         .conclude(request, review, &start, id_of, &next.to_string())
         .await
@@ -364,13 +378,15 @@ async fn merge_and_review(config: &OpenConfig<'_>, mut edit: Edit) -> PageResult
 
 /// The text of the open canary release.
 pub(super) async fn review_canary(config: &OpenConfig<'_>) -> PageResult {
-    if let Some(reviewed) = config.request.form.get("canary_etag") {
-        let is_unchanged = config.release().is_some_and(|release| release.etag == reviewed);
+    if let Some(reviewed) = config.request.form.get("rollout_id") {
+        let is_unchanged = config
+            .release()
+            .is_some_and(|release| release.revision.to_string() == reviewed);
         // The stored content is used, because a form does not preserve line endings.
         let Some(mut edit) = Edit::of_canary_release(config).filter(|_| is_unchanged) else {
             let cause = message!(
-                CanaryChanged,
-                "the canary release of `{data_id}` has changed; review it again",
+                RolloutEnded,
+                "this rollout of `{data_id}` has ended, or was replaced",
                 data_id = config.name.data_id
             );
             return Err(Problem::new(ProblemCode::Conflict, cause).into());
@@ -383,7 +399,7 @@ pub(super) async fn review_canary(config: &OpenConfig<'_>) -> PageResult {
     }
     // A confirmation comes with the text that the review has shown.
     let Some(edit) = Edit::of_canary_release(config).filter(|_| !config.request.is_confirmed()) else {
-        return PageResponse::redirect(config.link_to("canary"));
+        return PageResponse::redirect(config.link_to("rollout"));
     };
     merge_and_review(config, edit).await
 }

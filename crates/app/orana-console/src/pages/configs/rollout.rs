@@ -275,6 +275,7 @@ pub(super) async fn review_action(config: &OpenConfig<'_>, action: &str) -> Page
         id: request.parsed("id")?.or(Some(rollout.id)),
         time_only: request.flag("time_only"),
         reason: request.text("reason"),
+        ..ChangeRollout::default()
     };
     let mut problem = None;
     if request.is_confirmed() {

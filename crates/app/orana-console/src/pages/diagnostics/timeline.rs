@@ -12,6 +12,7 @@ use orana_api::findings::ReportedFinding;
 use orana_api::findings::Severity;
 use orana_api::problems::ListProblems;
 use orana_api::timeline::{Delivery, EventType, GetTimeline, Timeline, TimelineEvent};
+use orana_core::audit::{AuditEvent, ConfigName, RolloutStep};
 
 use crate::html::Html;
 use crate::link::Link;
@@ -132,6 +133,22 @@ fn level_of(severity: Severity) -> Level {
     }
 }
 
+/// The config whose rollout has taken a step, and whether that step was its start.
+fn rollout_step(event: &TimelineEvent) -> Option<(&ConfigName, bool)> {
+    match event.change.as_ref()?.event.as_ref()? {
+        AuditEvent::RolloutChanged { config, step } => Some((config, *step == RolloutStep::Started)),
+        AuditEvent::RolloutCompleted(config) => Some((config, false)),
+        _ => None,
+    }
+}
+
+/// Whether an earlier step belongs to the rollout of a group, which is complete once it has its start.
+fn continues_rollout(group: &EventGroup<'_>, earlier: &TimelineEvent) -> bool {
+    let oldest = group.events.last().and_then(|event| rollout_step(event));
+    let config = rollout_step(earlier).map(|(config, _)| config);
+    oldest.is_some_and(|(own, is_start)| !is_start && Some(own) == config)
+}
+
 /// Whether an earlier event of an instance has the same cause as a later one.
 fn has_same_cause(later: &TimelineEvent, earlier: &TimelineEvent) -> bool {
     let (Some(one), Some(other)) = (&later.instance, &earlier.instance) else {
@@ -151,7 +168,9 @@ fn has_same_cause(later: &TimelineEvent, earlier: &TimelineEvent) -> bool {
 fn group_by_cause(events: &[TimelineEvent]) -> Vec<EventGroup<'_>> {
     let mut groups: Vec<EventGroup<'_>> = Vec::new();
     for event in events {
-        let has_cause = |group: &&mut EventGroup<'_>| group.events.iter().any(|later| has_same_cause(later, event));
+        let has_cause = |group: &&mut EventGroup<'_>| {
+            continues_rollout(group, event) || group.events.iter().any(|later| has_same_cause(later, event))
+        };
         match groups.iter_mut().rev().find(has_cause) {
             Some(group) => group.events.push(event),
             None => groups.push(EventGroup { events: vec![event] }),
@@ -293,7 +312,7 @@ impl TimelineTemplate<'_> {
     }
 
     fn title(&self, group: &EventGroup<'_>) -> Html {
-        if group.events.len() == 1 {
+        if group.newest().instance.is_none() || group.events.len() == 1 {
             return self.sentence(group.newest());
         }
         let addresses = BTreeSet::from_iter(group.instances().map(|entry| &entry.address));

@@ -138,9 +138,6 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
         AuditEvent::ConfigsImported { .. } => (request.say("changes-did-import"), written()),
         AuditEvent::ConfigsCloned { .. } => (request.say("changes-did-clone"), written()),
         AuditEvent::ConfigsExported { .. } => (request.say("changes-did-export"), plain()),
-        AuditEvent::CanaryStarted(config) => (request.say("changes-did-canary-release"), config_link(config)),
-        AuditEvent::CanaryStopped(config) => (request.say("changes-did-end-canary-release"), config_link(config)),
-        AuditEvent::CanaryPromoted(config) => (request.say("changes-did-promote-canary-release"), config_link(config)),
         AuditEvent::RolloutChanged { config, step } => {
             (request.label("changes-did", step.action()), config_link(config))
         }

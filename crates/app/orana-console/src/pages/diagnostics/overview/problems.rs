@@ -200,7 +200,7 @@ fn destination(request: &PageRequest, problem: &ReportedFinding) -> Destination 
         (Finding::AddressConflict { .. }, _) => ("clients", "client", search("/clients")),
         (Finding::ClientReconnecting { .. }, _) => ("clients", "events", search("/events")),
         (Finding::StrayNamespace { name, .. }, _) => ("alert", "services", Link::new("/services").in_namespace(name)),
-        (Finding::CanaryRelease { config }, _) => ("canary", "release", Link::config(config).segment("canary")),
+        (Finding::CanaryRelease { config }, _) => ("canary", "release", Link::config(config).segment("rollout")),
         (
             Finding::RolloutPaused { config }
             | Finding::RolloutRolledBack { config }

@@ -111,9 +111,6 @@ fn changed_name(event: &AuditEvent) -> Option<&str> {
         AuditEvent::ConfigPublished(config)
         | AuditEvent::ConfigRolledBack(config)
         | AuditEvent::ConfigRestored(config)
-        | AuditEvent::CanaryStarted(config)
-        | AuditEvent::CanaryStopped(config)
-        | AuditEvent::CanaryPromoted(config)
         | AuditEvent::RolloutChanged { config, .. }
         | AuditEvent::RolloutCompleted(config)
         | AuditEvent::RuleEnabled(config)
@@ -239,7 +236,7 @@ mod tests {
         let path = "/dubbo/config/dubbo/cart.tag-router".to_owned();
         for (event, expected) in [
             (
-                AuditEvent::CanaryPromoted(config("order-service.yaml")),
+                AuditEvent::RolloutCompleted(config("order-service.yaml")),
                 "order-service.yaml",
             ),
             (
