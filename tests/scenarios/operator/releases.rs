@@ -80,6 +80,14 @@ fn serve(listener: &TcpListener, actuator: &Mutex<Actuator>) {
     }
 }
 
+fn service_key() -> NacosServiceKey {
+    NacosServiceKey {
+        namespace: "public".to_owned(),
+        service_name: SERVICE.to_owned(),
+        group_name: "DEFAULT_GROUP".to_owned(),
+    }
+}
+
 impl Pod {
     fn start(ports: ProtocolPorts, number: u8, status: u16) -> Result<Pod> {
         Pod::start_with(
@@ -111,14 +119,9 @@ impl Pod {
     }
 
     fn send(&self, operation: RegisterOp) -> Result<()> {
-        let service = NacosServiceKey {
-            namespace: "public".to_owned(),
-            service_name: SERVICE.to_owned(),
-            group_name: "DEFAULT_GROUP".to_owned(),
-        };
         let instance = Instance::new(&self.address.ip().to_string(), self.address.port(), BTreeMap::new());
         self.naming
-            .call(&InstanceRequest::new(service, operation, instance))
+            .call(&InstanceRequest::new(service_key(), operation, instance))
             .map(drop)
     }
 }

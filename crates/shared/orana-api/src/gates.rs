@@ -139,6 +139,9 @@ pub struct Readiness {
     pub notified: usize,
     /// How long these consumers can take to use a list that they have received, in milliseconds.
     pub apply_ms: u64,
+    /// Whether nothing has happened to the instances for so long that `apply_ms` has passed for every consumer. It is set
+    /// only in response to a request without `revision`.
+    pub is_settled: bool,
     /// Whether clients of a member may still be reconnecting, so that they are not counted.
     pub missing_clients: bool,
     /// The members that did not respond. Their clients are not counted.

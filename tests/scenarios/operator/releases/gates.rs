@@ -1,15 +1,18 @@
 //! The readiness gate and `orana instance wait`.
 
 use std::thread;
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::{ProtocolCluster, ProtocolPorts};
 use orana_tests::{run_scenario, tier};
-use orana_wire::nacos::naming::RegisterOp;
+use orana_wire::nacos::naming::{RegisterOp, SubscribeServiceRequest};
 
-use super::{Actuator, HANGS, Pod, SERVICE, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, submit};
+use super::{
+    Actuator, HANGS, Pod, SERVICE, SETTINGS, TIMEOUT, ensure_fails, ensure_has, ensure_shows, service_key, submit,
+};
 
 /// The lengths of the lists that Nacos, Eureka and `/v1` clients get must all be `expected`.
 fn ensure_listed(ports: ProtocolPorts, expected: usize) -> Result<()> {
@@ -109,6 +112,31 @@ fn the_gate_uses_the_path_and_the_credentials_of_the_probe_policy() {
         eventually(TIMEOUT, || ensure_listed(ports, 2))?;
         cli.command("probe delete order")?;
         ensure_fails(cli.command("probe delete order"), &["has no probe policy"])
+    });
+}
+
+#[tier(basic)]
+fn a_wait_ends_at_once_only_if_the_instance_has_been_listed_for_a_while() {
+    run_scenario("gate-settled", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, SETTINGS)?;
+        let (ports, cli) = (cluster.ports[0], AdminClient::new(cluster.ports[0].http));
+        let old = Pod::start(ports, 1, 200)?;
+        cli.command("gate set order")?;
+        old.naming
+            .call(&SubscribeServiceRequest::new(service_key(), true, String::new()))?;
+        let held = Pod::start(ports, 2, 503)?;
+        let is_settled = |pod: &Pod| {
+            let readiness = cli.get(&format!("addresses/{}/readiness", pod.address))?;
+            ensure!(readiness["consumers"] == 1, "{readiness}");
+            anyhow::Ok(readiness["is_settled"] == true)
+        };
+        eventually(TIMEOUT, || is_settled(&old)?.then_some(()).context("not settled"))?;
+        thread::sleep(Duration::from_secs(1));
+
+        // It has been registered for as long, but is new to its consumers. Its sibling's list changes too.
+        held.answer_with(200);
+        ensure!(!eventually(TIMEOUT, || is_settled(&held))? && is_settled(&old)?);
+        Ok(())
     });
 }
 

@@ -1,6 +1,6 @@
 //! Tells whether the instances at an address are serving and known to their consumers: the counterpart of a drain's progress.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +9,8 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::findings::Finding;
 use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, View};
+use orana_core::Timestamp;
+use orana_kernel::events::EventQuery;
 use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::lookup::{may_read_details, parse_address};
 use orana_member::wall_time;
@@ -20,6 +22,9 @@ use crate::Deployments;
 
 const MAX_REASONS: usize = 10;
 const MAX_PROBED_SIBLINGS: usize = 5;
+/// The default intervals at which clients poll, and so the longest time that a list takes to reach them.
+const EUREKA_POLL_TIME: Duration = Duration::from_secs(30);
+const NACOS_POLL_TIME: Duration = Duration::from_secs(10);
 
 impl Deployments {
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
@@ -84,6 +89,24 @@ impl Deployments {
         }
     }
 
+    /// The event log has the end of a hold or a drain, and every other change of an instance.
+    async fn is_unchanged_since(
+        &self,
+        caller: &Caller,
+        found: &[(&Arc<Service>, &Instance)],
+        since: Timestamp,
+    ) -> bool {
+        let mut registrations = found.iter().flat_map(|(_, instance)| &instance.registrations);
+        let addresses = BTreeSet::from_iter(found.iter().map(|(_, instance)| instance.address.to_string()));
+        let query = EventQuery {
+            subjects: Vec::from_iter(addresses),
+            from: Some(since),
+            limit: 1,
+            ..EventQuery::default()
+        };
+        registrations.all(|one| one.registered_at < since) && self.kernel.search_events(caller, query).await.is_empty()
+    }
+
     /// Tells whether the instances at an address are serving, and how many of their consumers have a list with them.
     pub async fn get_readiness(self: &Arc<Self>, caller: &Caller, request: GetReadiness) -> ApiResult<Readiness> {
         let address = parse_address("address", &request.address)?;
@@ -109,6 +132,7 @@ impl Deployments {
             consumers: 0,
             notified: 0,
             apply_ms: 0,
+            is_settled: false,
             missing_clients: false,
             unresponsive_members: Vec::new(),
         };
@@ -147,6 +171,17 @@ impl Deployments {
         readiness.consumers = is_notified.len();
         readiness.notified = is_notified.values().filter(|is_notified| **is_notified).count();
         readiness.apply_ms = apply_time.as_millis() as u64;
+        if request.revision.is_none() && readiness.consumers > 0 {
+            let has_eureka = report
+                .by_directory
+                .iter()
+                .flatten()
+                .any(|one| one.protocol == ProtocolKind::Eureka);
+            let delivery_time = if has_eureka { EUREKA_POLL_TIME } else { NACOS_POLL_TIME };
+            readiness.is_settled = self
+                .is_unchanged_since(caller, &found, wall_time() - delivery_time - apply_time)
+                .await;
+        }
         readiness.missing_clients = report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero());
         readiness.unresponsive_members = report.unresponsive_members;
         Ok(readiness)

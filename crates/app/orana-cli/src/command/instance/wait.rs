@@ -71,7 +71,8 @@ impl WaitArgs {
             notified_at = notified_at
                 .or(obstacle.is_none().then(Instant::now))
                 .filter(|_| is_serving(&readiness));
-            if notified_at.is_some_and(|at| at.elapsed() >= Duration::from_millis(readiness.apply_ms)) {
+            let is_known = shown.is_empty() && obstacle.is_none() && readiness.is_settled;
+            if is_known || notified_at.is_some_and(|at| at.elapsed() >= Duration::from_millis(readiness.apply_ms)) {
                 return self.report(&readiness);
             }
             let progress = obstacle.unwrap_or_else(|| "consumers are still applying the list".to_owned());
