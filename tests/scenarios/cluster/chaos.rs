@@ -46,6 +46,16 @@ fn a_rollout_to_spring_takes_back_a_bad_value_and_pauses_in_a_shared_outage() ->
 }
 
 #[tier(interop)]
+fn a_rollout_to_spring_is_judged_by_its_failed_requests() -> Result<()> {
+    run_release("release-spring-errors", chaos::releases::compare_spring_errors)
+}
+
+#[tier(interop)]
+fn a_rollout_to_dubbo_is_judged_by_its_failed_calls() -> Result<()> {
+    run_release("release-dubbo-errors", chaos::releases::compare_dubbo_errors)
+}
+
+#[tier(interop)]
 fn a_deployment_of_slow_starters_fails_calls_only_without_the_readiness_gate() -> Result<()> {
     run_release("release-gate", chaos::releases::deploy)
 }

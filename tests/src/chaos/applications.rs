@@ -1,7 +1,7 @@
 //! Starts the applications. Each one gets a host with a new address, like a pod, and knows only the proxy.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::Duration;
 
@@ -38,6 +38,13 @@ const SLOW_STARTER: JavaProgram = JavaProgram {
     main: "org.orana.interop.SlowStarter",
     with_sources_of: &[],
 };
+const DIVIDER: JavaProgram = JavaProgram {
+    project: "dubboactuator",
+    main: "org.orana.interop.Divider",
+    with_sources_of: &[],
+};
+/// Each application has a host of its own.
+pub(super) const DIVIDER_HTTP_PORT: u16 = 8080;
 const GATEWAY: JavaProgram = JavaProgram {
     project: "gateway",
     main: "org.orana.interop.GatewayApplication",
@@ -52,6 +59,14 @@ const CONFIG_LISTENER: JavaProgram = nacos_config_client::JAVA_2;
 const COMPETITORS: GoProgram = GoProgram {
     project: "linearizability",
 };
+
+/// The files through which a test breaks a dependency of all providers.
+pub(super) struct FaultFiles {
+    /// While it exists, their health checks fail.
+    pub(super) outage: PathBuf,
+    /// It has the percentage of their calls that fail.
+    pub(super) failures: PathBuf,
+}
 
 /// Starts applications.
 pub(super) struct Launcher<'s> {
@@ -84,7 +99,7 @@ pub fn build_programs() -> Result<()> {
 /// # Errors
 /// If Maven fails.
 pub fn build_release_programs() -> Result<()> {
-    for program in [&SPRING, &SLOW_STARTER, &GATEWAY] {
+    for program in [&SPRING, &SLOW_STARTER, &DIVIDER, &GATEWAY] {
         program.command(&paths::target())?;
     }
     BuiltBinary::example("config").map(drop)
@@ -148,7 +163,7 @@ impl<'s> Launcher<'s> {
         &self,
         config: &str,
         start_time: Duration,
-        outage_file: &Path,
+        files: &FaultFiles,
     ) -> Result<Application> {
         let stack = Stack::Alibaba;
         self.start(&SLOW_STARTER, "slow-provider", |address| {
@@ -161,7 +176,36 @@ impl<'s> Launcher<'s> {
                 format!("spring.cloud.nacos.password={PASSWORD}"),
                 "management.endpoint.health.probes.enabled=true".to_owned(),
                 format!("start.time={}s", start_time.as_secs()),
-                format!("outage.file={}", outage_file.display()),
+                "management.endpoints.web.exposure.include=health,metrics".to_owned(),
+                format!("outage.file={}", files.outage.display()),
+                format!("failure.file={}", files.failures.display()),
+            ]
+        })
+    }
+
+    /// A Dubbo `provider` or `consumer` in Spring Boot, whose application is named like `config`.
+    pub(super) fn start_divider(&self, role: &str, config: &str, files: &FaultFiles) -> Result<Application> {
+        let stack = Stack::Alibaba;
+        self.start(&DIVIDER, &format!("divider-{role}"), |address| {
+            let (name, import) = match role {
+                "provider" => (stack.to_string(), format!("spring.config.import=nacos:{config}")),
+                _ => (role.to_owned(), "spring.cloud.nacos.config.enabled=false".to_owned()),
+            };
+            vec![
+                format!("role={role}"),
+                format!("spring.application.name={name}"),
+                import,
+                format!("server.port={DIVIDER_HTTP_PORT}"),
+                format!("spring.cloud.nacos.server-addr={PROXY}:8848"),
+                format!("spring.cloud.nacos.username={stack}"),
+                format!("spring.cloud.nacos.password={PASSWORD}"),
+                format!("dubbo.registry.address=nacos://{PROXY}:8848?username={stack}&password={PASSWORD}"),
+                "dubbo.protocol.name=dubbo".to_owned(),
+                format!("dubbo.protocol.port={}", address.port()),
+                "dubbo.metrics.enable-rpc=true".to_owned(),
+                "dubbo.metrics.use-global-registry=true".to_owned(),
+                "management.endpoints.web.exposure.include=health,prometheus".to_owned(),
+                format!("failure.file={}", files.failures.display()),
             ]
         })
     }

@@ -1,14 +1,13 @@
 //! Staged rollouts and the readiness gate in the reference deployment, with Spring applications under load.
 
 use std::fs;
-use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use orana_api::rollouts::{CheckResult, Rollout, RolloutState};
+use orana_api::rollouts::{CheckResult, Evidence, Rollout, RolloutState, WatchedInstance};
 
-use super::applications::{Application, Launcher};
+use super::applications::{Application, DIVIDER_HTTP_PORT, FaultFiles, Launcher};
 use super::cluster::{PROXY, ReferenceCluster};
 use super::in_parallel;
 use super::plan::Stack;
@@ -24,7 +23,7 @@ const SAMPLE_TIME: Duration = Duration::from_secs(3);
 struct Shop<'s> {
     cluster: ReferenceCluster,
     launcher: Launcher<'s>,
-    outage_file: PathBuf,
+    files: FaultFiles,
 }
 
 impl<'s> Shop<'s> {
@@ -32,15 +31,19 @@ impl<'s> Shop<'s> {
         let cluster = ReferenceCluster::start(scenario.dir())?;
         let shop = Shop {
             launcher: Launcher::new(scenario, &cluster.cli)?,
-            outage_file: scenario.dir().join("outage"),
+            files: FaultFiles {
+                outage: scenario.dir().join("outage"),
+                failures: scenario.dir().join("failures"),
+            },
             cluster,
         };
+        fs::write(&shop.files.failures, "0")?;
         shop.put("50", "")?;
         Ok(shop)
     }
 
     fn start_provider(&self, start_time: Duration) -> Result<Application> {
-        self.launcher.start_slow_provider(CONFIG, start_time, &self.outage_file)
+        self.launcher.start_slow_provider(CONFIG, start_time, &self.files)
     }
 
     fn run(&self, command: &str) -> Result<String> {
@@ -86,6 +89,31 @@ impl<'s> Shop<'s> {
             );
             Ok(())
         })
+    }
+
+    /// No provider's health check fails in any of these steps.
+    fn roll_out_by_errors(&self, consumer: &mut Application) -> Result<()> {
+        wait_for_size(consumer, "50")?;
+        fs::write(&self.files.failures, "2")?;
+
+        self.put("0", "--rollout")?;
+        self.expect_stop(RolloutState::RolledBack)?;
+        let rollout = self.rollout()?;
+        eprintln!("a divisor of 0: {:?}: {}", rollout.cause, count_calls(consumer)?);
+        let is_healthy = |one: &WatchedInstance| one.checks.iter().all(|span| span.result != CheckResult::Failed);
+        ensure!(
+            rollout.judged_by == Evidence::ErrorsAndHealth && rollout.instances.iter().all(is_healthy),
+            "{rollout:#?}"
+        );
+        ensure!(rollout.unrecovered == Some(Vec::new()), "{rollout:#?}");
+
+        let completed = self.put("60", "--rollout --bake 20s --wait")?;
+        eprintln!("a good value while 2% fail: {completed}: {}", count_calls(consumer)?);
+        ensure!(completed.contains("judged by errors and health"), "{completed}");
+
+        self.put("70", "--rollout")?;
+        fs::write(&self.files.failures, "100")?;
+        self.expect_stop(RolloutState::Paused)
     }
 
     /// Replaces a provider as a deployment would.
@@ -154,11 +182,37 @@ pub fn roll_out(scenario: &TestScenario) -> Result<()> {
     wait_for_size(&mut consumer, "60")?;
 
     shop.put("70", "--rollout")?;
-    fs::write(&shop.outage_file, "")?;
+    fs::write(&shop.files.outage, "")?;
     shop.expect_stop(RolloutState::Paused)?;
-    fs::remove_file(&shop.outage_file)?;
+    fs::remove_file(&shop.files.outage)?;
     shop.wait_until_healthy()?;
     shop.expect_stop(RolloutState::Paused)
+}
+
+/// Rolls out a divisor of 0, a good value while 2% of the calls fail, and one while all calls fail. The counters come from
+/// Actuator's `metrics` endpoint.
+///
+/// # Errors
+/// If a rollout ends in another state than it should.
+pub fn compare_spring_errors(scenario: &TestScenario) -> Result<()> {
+    let shop = Shop::start(scenario)?;
+    let _providers = in_parallel(0..4, |_| shop.start_provider(Duration::ZERO))?;
+    // The probes and scrapes are requests too, and must not count.
+    let idle = shop.put("50 # idle", "--rollout --bake 5s --wait")?;
+    ensure!(idle.contains("because no request was seen"), "{idle}");
+    shop.roll_out_by_errors(&mut shop.launcher.start_consumer(Stack::Alibaba)?)
+}
+
+/// Like [`compare_spring_errors`], with Dubbo's counters in Prometheus' format.
+///
+/// # Errors
+/// If a rollout ends in another state than it should.
+pub fn compare_dubbo_errors(scenario: &TestScenario) -> Result<()> {
+    let shop = Shop::start(scenario)?;
+    let _providers = in_parallel(0..4, |_| shop.launcher.start_divider("provider", CONFIG, &shop.files))?;
+    // A Dubbo provider does not register its HTTP port.
+    shop.run(&format!("probe set alibaba --port {DIVIDER_HTTP_PORT}"))?;
+    shop.roll_out_by_errors(&mut shop.launcher.start_divider("consumer", CONFIG, &shop.files)?)
 }
 
 /// Replaces providers that need 25 seconds to start, first with the readiness gate and then without it.

@@ -3,13 +3,13 @@ package org.orana.interop;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import org.apache.dubbo.config.ReferenceConfig;
 import org.apache.dubbo.config.annotation.DubboService;
 import org.apache.dubbo.config.spring.context.annotation.EnableDubbo;
@@ -24,7 +24,7 @@ import org.springframework.core.env.Environment;
  *
  * <pre>
  *   role=provider|consumer
- *   outage.file=PATH       the percentage of the calls that fail, while this file exists
+ *   failure.file=PATH      the percentage of the calls that fail
  * </pre>
  *
  * It prints {@code READY} when it has started, and exits at the end of its input. The consumer makes 40 calls a second. For
@@ -48,7 +48,7 @@ public class Divider {
 
         @Override
         public int size() {
-            if (ThreadLocalRandom.current().nextInt(100) < failingPercent(settings.getProperty("outage.file"))) {
+            if (ThreadLocalRandom.current().nextInt(100) < failingPercent(settings.getProperty("failure.file"))) {
                 throw new IllegalStateException("the database has failed");
             }
             int size = settings.getRequiredProperty("pool.size", Integer.class);

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.concurrent.ThreadLocalRandom;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.SpringApplication;
@@ -18,11 +19,12 @@ import org.springframework.web.bind.annotation.RestController;
 
 /**
  * A provider for the consumers of {@code SpringCalls}. Its calls fail until its startup runner has finished, and while
- * {@code pool.size} is not a number. Each argument is a Spring property, as {@code KEY=VALUE}:
+ * {@code pool.size} is 0 or not a number. Each argument is a Spring property, as {@code KEY=VALUE}:
  *
  * <pre>
  *   start.time=DURATION    how long the runner takes
  *   outage.file=PATH       while this file exists, a dependency is down
+ *   failure.file=PATH      the percentage of the calls that fail, which health does not report
  * </pre>
  *
  * It prints {@code READY} when the runner starts, and exits at the end of its input.
@@ -45,18 +47,24 @@ public class SlowStarter {
     @RestController
     static class Shop {
         private final Pool pool;
+        private final Path failureFile;
 
-        Shop(Pool pool) {
+        Shop(Pool pool, @Value("${failure.file}") String failureFile) {
+            this.failureFile = Path.of(failureFile);
             this.pool = pool;
         }
 
         /** Answers with the pool size, so that the consumer counts the calls by config version. */
         @GetMapping("/port")
-        public String answer() {
+        public String answer() throws IOException {
             if (!hasStarted) {
                 throw new IllegalStateException("still starting");
             }
-            return String.valueOf(pool.size());
+            if (ThreadLocalRandom.current().nextInt(100) < Integer.parseInt("0" + Files.readString(failureFile))) {
+                throw new IllegalStateException("the database has failed");
+            }
+            int size = pool.size();
+            return String.valueOf(size * size / size);
         }
     }
 
