@@ -133,7 +133,7 @@ fn a_beta_release_is_checked_and_audited_like_any_other_write() {
         ensure!(
             audit
                 .iter()
-                .any(|entry| entry.action == "canary release" && entry.subject.contains("open.yaml")),
+                .any(|entry| entry.action == "start rollout" && entry.subject.contains("open.yaml")),
             "{audit:?}"
         );
         Ok(())

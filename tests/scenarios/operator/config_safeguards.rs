@@ -124,7 +124,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
         let api = AdminClient::new(cluster.ports[0].http);
         for (key, invalid, valid) in [
             ("a.json", "{", "{\n// a comment\n}"),
-            ("a.yaml", "a: !secret", "a: '!secret'"),
+            ("a.yaml", "a: b: c", "a: 'b: c'"),
             ("a.properties", r"a=C:\users", r"a=C:\\users"),
             ("a.condition-router", "conditions: [", "conditions: ['=> region=east']"),
         ] {
@@ -135,7 +135,7 @@ fn an_operator_can_publish_despite_any_syntax_error() {
             let put = format!("config put {name} --file {}", file.display());
             let import = format!("config import {} --policy overwrite", directory.display());
             let rollback = format!("config rollback {name} 2");
-            let canary = format!("config put {name} --canary 10.1.0.1 --file {}", file.display());
+            let canary = format!("config put {name} --yes --canary 10.1.0.1 --file {}", file.display());
             let path = format!("configs/public/{name}");
             for (command, field) in [
                 (&put, "content"),
@@ -146,19 +146,80 @@ fn an_operator_can_publish_despite_any_syntax_error() {
                 std::fs::write(&file, valid)?;
                 api.command(&put)?;
                 std::fs::write(&file, invalid)?;
-                ensure_outcome(&api, command, 1, "add `--yes`")?;
+                let skips_question = if command.contains("--yes") {
+                    command.clone()
+                } else {
+                    format!("{command} --yes")
+                };
+                ensure_outcome(&api, &skips_question, 1, "add `--force`")?;
                 ensure_fields(&api.get(&path)?, json!({"content": valid}))?;
-                ensure_outcome(&api, &format!("{command} --yes"), 0, "line 1")?;
+                ensure_outcome(&api, &format!("{command} --force"), 0, "line 1")?;
                 ensure!(api.get(&path)?[field] == invalid, "{command}");
             }
-            api.command(&format!("rollout promote {name} --yes"))?;
+            api.command(&format!("rollout promote {name} --force"))?;
             ensure_fields(&api.get(&path)?, json!({"content": invalid}))?;
         }
+
+        // A client may fill in the placeholder before it parses the text.
+        let file = scenario.dir().join("doubtful");
+        std::fs::write(&file, r#"{"a": ${A}}"#)?;
+        let put = format!("config put G/c.json --file {}", file.display());
+        ensure_outcome(&api, &put, 1, "add `--yes`")?;
+        ensure_outcome(&api, &format!("{put} --yes"), 0, "may not be valid JSON")?;
 
         let written = api.expect(201, "PUT /v1/configs/public/G/b.json?if_none_match=*", "{")?;
         ensure_fields(&written, json!({"validation_warnings": [{"code": "invalid-syntax"}]}))?;
         let rule = "PUT /v1/configs/public/dubbo/b.tag-router?if_none_match=*";
         api.expect(422, rule, "tags: [")?;
         api.expect(201, &format!("{rule}&force=true"), "tags: [").map(drop)
+    });
+}
+
+#[tier(basic)]
+fn a_named_import_prunes_only_its_own_configs_and_can_be_undone() {
+    run_scenario("safeguards-prune", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let api = AdminClient::new(cluster.ports[0].http);
+        let import = |name: &str, files: &[(&str, &str)], options: &str| {
+            let directory = tempfile::tempdir_in(scenario.dir())?;
+            for (file, content) in files {
+                std::fs::write(directory.path().join(file), content)?;
+            }
+            api.command(&format!(
+                "config import {} -g G --name {name} {options}",
+                directory.path().display()
+            ))
+        };
+        let names = || {
+            let list = api.get("configs")?;
+            let rows = list["configs"].as_array().context("no configs")?.iter();
+            let mut names = Vec::from_iter(rows.filter_map(|row| row["data_id"].as_str()));
+            names.sort_unstable();
+            anyhow::Ok(names.join(" "))
+        };
+        api.expect(201, "PUT /v1/configs/public/G/manual?if_none_match=*", "1")?;
+        let first = ["kept", "gone", "emptied", "moved", "manual"].map(|file| (file, "1"));
+        import("shop", &first, "--policy skip")?;
+        import("bank", &[("moved", "1"), ("foreign", "1")], "--policy overwrite")?;
+        api.command("config clone G/gone --to-group COPY")?;
+        let before = names()?;
+
+        ensure!(import("shop", &[], "--prune").is_err() && import("shop", &[("kept", "")], "--prune").is_err());
+        let second = [("kept", "2"), ("emptied", "")];
+        ensure!(
+            import("shop", &second, "--prune").is_err(),
+            "a conflict stops the deletions too"
+        );
+        ensure!(names()? == before);
+
+        let output = import("shop", &second, "--prune --policy overwrite")?;
+        ensure!(output.contains("1 changed, 0 the same, 1 absent"), "{output}");
+        ensure!(names()? == "emptied foreign gone kept manual moved", "{}", names()?);
+        api.expect(404, "GET /v1/configs/public/G/gone", "")?;
+        let (_, undo) = output.split_once("undo it with `orana ").context(output.clone())?;
+        api.command(undo.trim_end().trim_end_matches('`'))?;
+        ensure!(names()? == before && api.command("config get G/kept")? == "1");
+        ensure!(import("shop", &second, "--prune --policy overwrite --dry-run")?.contains("1 absent"));
+        Ok(())
     });
 }

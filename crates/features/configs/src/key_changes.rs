@@ -30,7 +30,14 @@ enum ValueType {
     Mapping,
 }
 
-type Keys = BTreeMap<String, ValueType>;
+#[derive(Clone, Debug, PartialEq)]
+struct KeyValue {
+    kind: ValueType,
+    /// Empty for a list or a mapping.
+    text: String,
+}
+
+type Keys = BTreeMap<String, KeyValue>;
 
 /// How the keys of a new version differ.
 #[derive(Debug, Default)]
@@ -115,7 +122,7 @@ fn flatten_yaml(text: &str) -> Option<Keys> {
             }
             Event::SequenceEnd | Event::MappingEnd => {
                 if let Some(OpenCollection::List { path, length }) = open.pop() {
-                    insert(&mut keys, &path, ValueType::List(length))?;
+                    insert(&mut keys, &path, ValueType::List(length), "")?;
                 }
                 continue;
             }
@@ -145,7 +152,12 @@ fn flatten_yaml(text: &str) -> Option<Keys> {
             path = format!("{path} (document {document})");
         }
         if !open.is_empty() {
-            insert(&mut keys, &path, value)?;
+            let text = if let Event::Scalar(text, ..) = &event {
+                &**text
+            } else {
+                ""
+            };
+            insert(&mut keys, &path, value, text)?;
         }
         match value {
             ValueType::List(_) => open.push(OpenCollection::List { path, length: 0 }),
@@ -157,8 +169,9 @@ fn flatten_yaml(text: &str) -> Option<Keys> {
 }
 
 /// `None` if the config is too large to compare.
-fn insert(keys: &mut Keys, path: &str, value: ValueType) -> Option<()> {
-    keys.insert(path.to_owned(), value);
+fn insert(keys: &mut Keys, path: &str, kind: ValueType, text: &str) -> Option<()> {
+    let text = text.to_owned();
+    keys.insert(path.to_owned(), KeyValue { kind, text });
     (path.len() <= MAX_KEY_BYTES && keys.len() <= MAX_KEYS).then_some(())
 }
 
@@ -180,7 +193,12 @@ fn flatten_tree(keys: &mut Keys, path: &str, value: &serde_json::Value) -> Optio
             Value::Array(items) => ValueType::List(items.len()),
             Value::Object(_) => ValueType::Mapping,
         };
-        insert(keys, &path, value_type)?;
+        let text = match value {
+            Value::String(text) => text.clone(),
+            Value::Bool(_) | Value::Number(_) => value.to_string(),
+            _ => String::new(),
+        };
+        insert(keys, &path, value_type, &text)?;
         flatten_tree(keys, &path, value)?;
     }
     Some(())
@@ -196,7 +214,7 @@ fn flatten_properties(text: &str) -> Option<Keys> {
             let (key, rest) = line.split_at(line.find(['=', ':', ' ', '\t']).unwrap_or(line.len()));
             let rest = rest.trim_start();
             let value = rest.strip_prefix(['=', ':']).unwrap_or(rest).trim_start();
-            insert(&mut keys, key, ValueType::of_scalar(value))?;
+            insert(&mut keys, key, ValueType::of_scalar(value), value)?;
         }
     }
     Some(keys)
@@ -223,14 +241,17 @@ fn flatten(syntax: &str, text: &str) -> Option<Keys> {
 /// The lists that contain a key.
 fn lists_above<'k>(keys: &Keys, key: &'k str) -> impl Iterator<Item = &'k str> {
     let prefixes = key.match_indices('[').map(|(end, _)| &key[..end]);
-    prefixes.filter(|prefix| matches!(keys.get(*prefix), Some(ValueType::List(_))))
+    prefixes.filter(|prefix| {
+        keys.get(*prefix)
+            .is_some_and(|value| matches!(value.kind, ValueType::List(_)))
+    })
 }
 
 /// The keys with a value that `other` lacks, except those in lists.
 fn only_in<'k>(keys: &'k Keys, other: &Keys) -> Vec<&'k str> {
     let own = keys
         .iter()
-        .filter(|(key, value)| **value != ValueType::Mapping && !other.contains_key(*key))
+        .filter(|(key, value)| value.kind != ValueType::Mapping && !other.contains_key(*key))
         .filter(|(key, _)| lists_above(keys, key).next().is_none());
     own.map(|(key, _)| key.as_str()).collect()
 }
@@ -248,13 +269,41 @@ fn moved_block(from: &str, to: &str) -> Option<(String, String)> {
     Some((join(&from.join("."), block), join(&to.join("."), block)))
 }
 
+/// The values of a config by flattened key.
+#[derive(Default)]
+pub(crate) struct Settings(Keys);
+
+impl Settings {
+    /// Empty if the syntax has no keys, or the content is invalid or too large.
+    pub(crate) fn parse(syntax: &str, text: &str) -> Settings {
+        let mut keys = flatten(syntax, text).unwrap_or_default();
+        keys.retain(|_, value| !matches!(value.kind, ValueType::Mapping | ValueType::List(_)));
+        Settings(keys)
+    }
+
+    /// Keeps only the values that `before` does not have.
+    pub(crate) fn since(mut self, before: &Settings) -> Settings {
+        self.0.retain(|key, value| before.0.get(key) != Some(value));
+        self
+    }
+
+    /// The first keys that both define, with different values.
+    pub(crate) fn conflicts(&self, other: &Settings) -> Vec<String> {
+        let differing = self
+            .0
+            .iter()
+            .filter(|(key, value)| other.0.get(*key).is_some_and(|other| other.text != value.text));
+        differing.take(MAX_WARNINGS).map(|(key, _)| shorten(key)).collect()
+    }
+}
+
 /// Finds nothing unless both versions can be parsed. The syntax check reports that.
 pub(crate) fn compare_keys(syntax: &str, before: &str, after: &str) -> KeyChanges {
     let (Some(before), Some(after)) = (flatten(syntax, before), flatten(syntax, after)) else {
         return KeyChanges::default();
     };
     let retyped = before.iter().filter_map(|(key, old)| {
-        let new = after.get(key).filter(|new| !old.accepts(**new))?;
+        let new = after.get(key).filter(|new| !old.kind.accepts(new.kind))?;
         if lists_above(&before, key).any(|list| before.get(list) != after.get(list)) {
             return None;
         }
@@ -262,8 +311,8 @@ pub(crate) fn compare_keys(syntax: &str, before: &str, after: &str) -> KeyChange
             KeyTypeChanged,
             "`{key}` changes its type from {from} to {to}",
             key = shorten(key),
-            from = old.name(),
-            to = new.name()
+            from = old.kind.name(),
+            to = new.kind.name()
         ))
     });
     let mut warnings = Vec::from_iter(retyped.take(MAX_WARNINGS));
@@ -390,5 +439,22 @@ mod tests {
     #[test]
     fn added_keys_are_listed() {
         assert_eq!(compare_keys("yaml", "a: 1", "a: 2\nb:\n  c: 1").added, ["b.c"]);
+    }
+
+    #[test]
+    fn only_a_key_with_two_values_is_a_conflict() {
+        let own = Settings::parse("yaml", "pool:\n  size: 50\n  fair: true\nhosts: [a, b]");
+        for (syntax, shared, expected) in [
+            ("properties", "pool.size=20\npool.fair=true", "pool.size"),
+            ("json", r#"{"pool": {"size": 50, "idle": 2}}"#, ""),
+            ("yaml", "pool.size: '50'\nhosts: [a, c]", "hosts[1]"),
+            ("yaml", "pool: [", ""),
+        ] {
+            assert_eq!(
+                own.conflicts(&Settings::parse(syntax, shared)).join(" "),
+                expected,
+                "{shared}"
+            );
+        }
     }
 }

@@ -19,6 +19,7 @@ pub(crate) mod drafts;
 mod editing;
 mod expiry;
 mod key_changes;
+mod key_conflicts;
 mod live_syntax;
 mod planned_change;
 mod revisions;

@@ -4,31 +4,19 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use orana_api::ContentError;
 use orana_api::findings::{Finding, ReportedFinding};
 use orana_catalog::{Config, ConfigId, View};
 use orana_core::Revision;
 use orana_kernel::fair_share::turn_order;
 use orana_member::panic_policy::Mutex;
 
-use crate::validation::syntax_of;
+use crate::validation::{is_certain, syntax_of};
 use crate::{Configs, syntax};
 
 /// After this time, the remaining configs wait for the next report.
 const CHECK_TIME: Duration = Duration::from_millis(500);
 /// At this size, the cache starts again.
 const MAX_CHECKED: usize = 100_000;
-/// Parts of the errors for which SnakeYAML rejects a text, too. It is more lenient about indentation, tags and depth.
-const CERTAIN_ERRORS: [&str; 8] = [
-    "mapping values are not allowed",
-    "did not find expected key",
-    "did not find expected '-'",
-    "simple key expect",
-    "duplicate key",
-    "unexpected character",
-    "unknown anchor",
-    "control characters",
-];
 
 #[derive(Default)]
 pub(crate) struct SyntaxCache(Mutex<HashMap<ConfigId, CheckedConfig>>);
@@ -68,14 +56,6 @@ fn check(config: &Config) -> Option<ReportedFinding> {
         at: Some(current.modified_at),
         ..ReportedFinding::new(finding, &config.id.namespace)
     })
-}
-
-fn is_certain(error: &ContentError) -> bool {
-    let is_about_tabs = error
-        .message
-        .split(|letter: char| !letter.is_alphabetic())
-        .any(|word| matches!(word, "tab" | "tabs"));
-    is_about_tabs || CERTAIN_ERRORS.iter().any(|part| error.message.contains(part))
 }
 
 impl Configs {

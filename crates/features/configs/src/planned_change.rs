@@ -269,6 +269,15 @@ impl Configs {
             .warnings
             .extend(self.warn_of_used_revisions(&change.writes).await?);
         change.report_canary_releases(&view)?;
+        // This asks all members, which a write must not wait for.
+        if let [only] = &change.writes[..]
+            && options.dry_run
+            && only.after.is_some()
+            && !only.id.is_rule()
+        {
+            let conflicts = Box::pin(self.new_key_conflicts(&view, caller, only.clone())).await?;
+            change.warnings.extend(conflicts);
+        }
         let mut plan = ConfigPlan::default();
         change.add_to(&mut plan, &view)?;
         let revision = view.records().revision();

@@ -10,6 +10,7 @@ mod comparison;
 mod directory;
 mod dump;
 mod files;
+mod named_import;
 mod plan;
 mod preload;
 mod selection;
@@ -29,6 +30,7 @@ use orana_kernel::Blocking;
 use orana_transport::{ApiError, ApiResult, parse_namespace};
 use orana_wire::nacos::archive::MAX_CONFIGS;
 
+use self::named_import::{NamedImport, set_import_tag};
 use self::plan::{IncomingConfig, IncomingContent, TransferInput, TransferPolicy, plan_transfer};
 use self::selection::{Selection, parse_name};
 use crate::Configs;
@@ -90,7 +92,9 @@ fn clone_input(view: &View, caller: &Caller, request: &CloneConfigs) -> ApiResul
     let group = request.group.as_deref();
     let selection = Selection::read(view, caller, &from, group, &request.configs)?;
     let mut configs = Vec::new();
-    for original in selection.configs {
+    for mut original in selection.configs {
+        // The import of the original would otherwise prune the copy.
+        set_import_tag(&mut original.version, None);
         configs.push(IncomingConfig {
             id: clone_target(&original.id, &to, &renames, request)?,
             content: IncomingContent::Copy {
@@ -119,7 +123,13 @@ impl Configs {
             },
             options: ChangeOptions::new(request.dry_run, None, request.reason.clone()),
         };
-        let load = move |_: &View, _: &Caller| files::request_to_input(request);
+        let named = NamedImport::of(&request)?;
+        let load = move |_: &View, _: &Caller| {
+            Ok(TransferInput {
+                named,
+                ..files::request_to_input(request)?
+            })
+        };
         self.transfer(caller, order, load).await
     }
 

@@ -12,6 +12,30 @@ use orana_wire::rule::{self, ParsedRule, RuleOutcome};
 
 use crate::syntax;
 
+/// Parts of the errors for which SnakeYAML rejects a text, too. It is more lenient about indentation, tags and depth.
+const CERTAIN_ERRORS: [&str; 11] = [
+    "mapping values are not allowed",
+    "did not find expected",
+    "illegal placement",
+    "invalid trailing content",
+    "misplaced bracket",
+    "unknown escape",
+    "simple key expect",
+    "duplicate key",
+    "unexpected character",
+    "unknown anchor",
+    "control characters",
+];
+
+/// Whether Java cannot read a YAML text with this error either.
+pub(crate) fn is_certain(error: &ContentError) -> bool {
+    let is_about_tabs = error
+        .message
+        .split(|letter: char| !letter.is_alphabetic())
+        .any(|word| matches!(word, "tab" | "tabs"));
+    is_about_tabs || CERTAIN_ERRORS.iter().any(|part| error.message.contains(part))
+}
+
 /// `problems` finds what only shows when a program compiles the rule.
 fn warnings<T>(
     parsed: Result<ParsedRule<T>, RuleError>,
@@ -81,24 +105,39 @@ pub(crate) fn syntax_of<'a>(key: &'a str, format: &'a str) -> &'a str {
     }
 }
 
-/// Only warns, because clients may fill in placeholders before they parse a text.
-fn warn(syntax: &str, checked: Result<(), ContentError>) -> Vec<Message> {
-    let warning = |error: ContentError| {
+/// An error is only a doubt if Java may be more lenient, or if a client may fill in a placeholder before it parses the line.
+fn warn(syntax: &str, text: &str, checked: Result<(), ContentError>) -> Vec<Message> {
+    let Err(error) = checked else { return Vec::new() };
+    let line = text.lines().nth((error.line as usize).saturating_sub(1));
+    let is_definite = if syntax == "YAML" {
+        is_certain(&error)
+    } else {
+        !line.is_some_and(|line| line.contains("${"))
+    };
+    let (line, reason) = (error.line, error.message.replace('`', "'"));
+    vec![if is_definite {
         message!(
             InvalidSyntax,
             "line {line} is not valid {syntax}: {reason}",
-            line = error.line,
+            line = line,
             syntax = syntax,
-            reason = error.message.replace('`', "'")
+            reason = reason
         )
-    };
-    Vec::from_iter(checked.err().map(warning))
+    } else {
+        message!(
+            DoubtfulSyntax,
+            "line {line} may not be valid {syntax}: {reason}",
+            line = line,
+            syntax = syntax,
+            reason = reason
+        )
+    }]
 }
 
 fn yaml_warnings(text: &str) -> Vec<Message> {
     let checked = syntax::check_yaml(text);
     if checked.is_err() {
-        return warn("YAML", checked);
+        return warn("YAML", text, checked);
     }
     Vec::from_iter(syntax::octal_line(text).map(|line| {
         message!(
@@ -117,15 +156,15 @@ pub(crate) fn check(key: &str, format: &str, text: &str) -> ApiResult<Vec<Messag
         ("condition-router", _) => warnings(rule::parse_condition_rule(key, text), |_| Vec::new()),
         ("tag-router", _) => warnings(rule::parse_tag_rule(key, text), tag_problems),
         ("migration", _) => warnings(rule::parse_migration_rule(key, text), |_| Vec::new()),
-        (_, "json") => Ok(warn("JSON", syntax::check_json(text))),
-        (_, "properties") => Ok(warn("Properties", syntax::check_properties(text))),
+        (_, "json") => Ok(warn("JSON", text, syntax::check_json(text))),
+        (_, "properties") => Ok(warn("Properties", text, syntax::check_properties(text))),
         (_, name @ ("yaml" | "xml" | "toml")) if text.len() > syntax::max_checked_bytes(name) => Ok(vec![message!(
             SyntaxNotChecked,
             "the content is too large for syntax validation"
         )]),
         (_, "yaml") => Ok(yaml_warnings(text)),
-        (_, "xml") => Ok(warn("XML", syntax::check_xml(text))),
-        (_, "toml") => Ok(warn("TOML", syntax::check_toml(text))),
+        (_, "xml") => Ok(warn("XML", text, syntax::check_xml(text))),
+        (_, "toml") => Ok(warn("TOML", text, syntax::check_toml(text))),
         _ => Ok(Vec::new()),
     };
     checked.map_err(|error| {
@@ -232,6 +271,29 @@ mod tests {
             ("deleted", Some(&utf8), None, false),
         ] {
             assert_eq!(check_encoding(&id, before, after).is_some(), warns, "{case}");
+        }
+    }
+
+    /// SnakeYAML 2.4 rejects each definite text, and accepts each doubtful one.
+    #[test]
+    fn only_what_java_rejects_too_is_a_definite_error() {
+        use orana_api::MessageCode::{DoubtfulSyntax, InvalidSyntax};
+
+        for (text, expected) in [
+            ("a: [", InvalidSyntax),
+            ("a: [1, 2\nb: 3", InvalidSyntax),
+            ("a: {x: 1\nb: 3", InvalidSyntax),
+            (r#"a: "C:\users""#, InvalidSyntax),
+            (r#"a: "x" y"#, InvalidSyntax),
+            ("a: [1]]", InvalidSyntax),
+            ("a:\n  b: [1,\n2]", DoubtfulSyntax),
+            ("a:\n  b: \"x\ny\"", DoubtfulSyntax),
+        ] {
+            let codes = check("a", "yaml", text)
+                .unwrap()
+                .into_iter()
+                .map(|warning| warning.code);
+            assert_eq!(Vec::from_iter(codes), [expected], "{text}");
         }
     }
 }

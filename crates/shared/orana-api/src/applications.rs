@@ -80,6 +80,8 @@ pub struct ApplicationDetails {
     pub calls: Vec<String>,
     /// Its Dubbo versions.
     pub releases: Vec<String>,
+    /// The keys that its own configs and the shared ones that it reads define differently.
+    pub key_conflicts: Vec<crate::Message>,
     /// The rows.
     pub instances: Vec<ApplicationInstance>,
 }

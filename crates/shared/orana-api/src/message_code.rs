@@ -42,6 +42,7 @@ pub enum MessageCode {
     ConfigsNotSelected,
     ContentReadOnly,
     DigestNeedsPassword,
+    DoubtfulSyntax,
     DraftTooLarge,
     DrainAddresses,
     DrainBeyondScopes,
@@ -80,12 +81,14 @@ pub enum MessageCode {
     InvalidWebhookName,
     InvalidWebhookSecret,
     InvalidWebhookUrl,
+    KeyConflict,
     KeyRemoved,
     KeyTypeChanged,
     KeysMoved,
     LastToken,
     ProbePolicyNotSet,
     ProblemNotMuted,
+    PruneEmpty,
     RevisionInUse,
     RolloutAborted,
     RolloutBlind,
@@ -232,7 +235,10 @@ display_as_name!(MessageCode);
 impl MessageCode {
     /// Whether the content of a config failed validation.
     pub fn is_content_error(self) -> bool {
-        matches!(self, MessageCode::InvalidSyntax | MessageCode::InvalidContent)
+        matches!(
+            self,
+            MessageCode::InvalidSyntax | MessageCode::DoubtfulSyntax | MessageCode::InvalidContent
+        )
     }
 }
 

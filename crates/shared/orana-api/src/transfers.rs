@@ -58,6 +58,12 @@ pub struct ImportConfigs {
     /// The files of a directory.
     #[serde(default)]
     pub files: Vec<TransferFile>,
+    /// Names the source, such as a Git repository, with up to 64 letters, digits and `-_./`. Each config that the import
+    /// writes gets the tag `import:NAME`, in place of that of another import.
+    pub name: Option<String>,
+    /// Also deletes the configs in `namespace` that have this tag and are absent now. An empty import is refused.
+    #[serde(default)]
+    pub prune: bool,
     /// `abort` if absent.
     #[serde(default)]
     pub policy: ConflictPolicy,
@@ -134,6 +140,8 @@ pub enum TransferStatus {
     New,
     /// Content or attributes differ.
     Changed,
+    /// An earlier import of the same name wrote it, and this one prunes it.
+    Absent,
     /// Nothing differs.
     Same,
 }

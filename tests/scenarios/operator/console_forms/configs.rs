@@ -334,7 +334,7 @@ fn content_that_a_browser_would_corrupt_is_read_only_but_can_be_restored() {
                 ("etag", stored["etag"].as_str().context("no ETag")?),
             ];
             browser.open(PAGE)?.shows(&explanation)?;
-            for page in ["edit", "check", "publish", "canary/start", "canary/publish"] {
+            for page in ["edit", "check", "publish", "rollout/start", "rollout/publish"] {
                 browser
                     .submit(&format!("{PAGE}/{page}"), "confirm", &form)?
                     .shows(&explanation)?;

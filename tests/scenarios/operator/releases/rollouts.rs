@@ -84,7 +84,7 @@ impl Application {
                     continue;
                 };
                 // It does not exist in most tests.
-                let _ = read_and_listen(&connection, "order-db.yaml");
+                let _ = read_and_listen(&connection, "common.yaml");
                 is_stuck |= content == STICKY;
                 if let Some([ok, failed]) = &mut pod.actuator.lock().unwrap().counters {
                     // One request in fifty fails anyway.
@@ -453,13 +453,13 @@ fn a_canary_that_stays_down_is_a_problem_until_it_restarts() {
 fn two_rollouts_that_start_at_once_do_not_share_a_canary() {
     run_scenario("rollout-neighbors", 0, |scenario| {
         let shop = Shop::start(scenario, 3, 200, &[])?;
-        let other = scenario.dir().join("order-db.yaml");
+        let other = scenario.dir().join("common.yaml");
         fs::write(&other, "pool: 1")?;
-        let put_other = format!("config put order-db.yaml -f {}", other.display());
+        let put_other = format!("config put common.yaml -f {}", other.display());
         shop.cli.command(&put_other)?;
         eventually(TIMEOUT, || {
             ensure_has(
-                &shop.cli.command("config listeners order-db.yaml")?,
+                &shop.cli.command("config listeners common.yaml")?,
                 &["56.1", "56.2", "56.3", "56.4"],
             )
         })?;
@@ -469,6 +469,43 @@ fn two_rollouts_that_start_at_once_do_not_share_a_canary() {
         let good = thread::spawn(move || other_member.command(&format!("{put_other} --rollout --bake 5s --wait")));
         ensure_fails(shop.put(BAD, "--rollout --bake 5s --wait"), &["was rolled back"])?;
         ensure_has(&good.join().expect("no panic")?, &["has completed"])
+    });
+}
+
+#[tier(basic)]
+fn a_key_that_a_shared_config_defines_differently_is_pointed_out() {
+    run_scenario("key-conflicts", 0, |scenario| {
+        let shop = Shop::start(scenario, 1, 200, &[])?;
+        for data_id in ["common.yaml", "unread.yaml"] {
+            shop.cli.expect(
+                201,
+                &format!("PUT /v1/configs/public/DEFAULT_GROUP/{data_id}?if_none_match=*"),
+                GOOD,
+            )?;
+        }
+        let review = |data_id: &str, content: &str| {
+            let line = format!("PUT /v1/configs/public/DEFAULT_GROUP/{data_id}?dry_run=true");
+            anyhow::Ok(shop.cli.expect(200, &line, content)?["warnings"].to_string())
+        };
+        eventually(TIMEOUT, || {
+            ensure_has(
+                &review("order.yaml", BETTER)?,
+                &["and `common.yaml` define `size` differently"],
+            )
+        })?;
+        ensure!(!review("order.yaml", BETTER)?.contains("unread"));
+        ensure_has(
+            &review("common.yaml", BETTER)?,
+            &["and `order.yaml` define `size` differently"],
+        )?;
+        ensure!(review("common.yaml", "size: 50\nother: 1")? == "[]");
+
+        shop.put(BETTER, "")?;
+        ensure_shows(
+            shop.cluster.ports[0],
+            "/applications/order",
+            &["<code>size</code> differently"],
+        )
     });
 }
 

@@ -14,6 +14,7 @@ use crate::failure::{CommandError, FailureKind};
 const RISKY_WARNINGS: &[MessageCode] = &[
     MessageCode::UnknownMethod,
     MessageCode::InvalidSyntax,
+    MessageCode::DoubtfulSyntax,
     MessageCode::InvalidContent,
     MessageCode::EndsCanaryRelease,
     MessageCode::AddsMask,
@@ -39,6 +40,36 @@ pub(crate) struct ConfirmationArgs {
     /// Skip the confirmation prompt for risky changes
     #[arg(short = 'y', long, global = true)]
     yes: bool,
+}
+
+/// The option `--force`. A script always passes `--yes`, so that must not be enough to publish what no client can read.
+#[derive(Args, Default)]
+pub(crate) struct ForceArgs {
+    /// Publish even if the content has a syntax error
+    #[arg(long)]
+    pub(crate) force: bool,
+}
+
+impl ForceArgs {
+    /// Fails if the plan has a definite error in its content. With `--force`, returns the plan without those errors, so
+    /// that they need no confirmation too.
+    pub(crate) fn check(&self, mut plan: ChangeResult) -> Result<ChangeResult, CommandError> {
+        let is_error =
+            |warning: &mut Message| matches!(warning.code, MessageCode::InvalidSyntax | MessageCode::InvalidContent);
+        let errors = Vec::from_iter(
+            plan.validation_warnings
+                .extract_if(.., is_error)
+                .map(|error| error.text),
+        );
+        if errors.is_empty() || self.force {
+            return Ok(plan);
+        }
+        let message = format!(
+            "{}; nothing was changed: correct the content, or add `--force`",
+            errors.join("; ")
+        );
+        Err(CommandError::new(FailureKind::Failed, message))
+    }
 }
 
 impl ConfirmationArgs {
@@ -94,7 +125,7 @@ fn risks(plan: &ChangeResult) -> Vec<String> {
 }
 
 /// The texts of the warnings that need a confirmation.
-pub(crate) fn warning_risks(validation_warnings: &[Message]) -> impl Iterator<Item = String> {
+fn warning_risks(validation_warnings: &[Message]) -> impl Iterator<Item = String> {
     let risky = validation_warnings.iter().filter(|warning| {
         RISKY_WARNINGS.contains(&warning.code) || (DOUBTFUL_WARNINGS.contains(&warning.code) && has_terminal())
     });

@@ -43,7 +43,7 @@ fn a_canary_release_reaches_its_clients_and_then_all_or_none() {
         1,
         "reaches no listening client",
     );
-    assert_fails(&demo, &start(&broken, "--canary zone=canary"), 1, "--yes");
+    assert_fails(&demo, &start(&broken, "--canary zone=canary"), 1, "--force");
     demo.text(&start(&new, "--canary zone=canary --dry-run"));
     for line in [&show, &promote, &stop] {
         assert_fails(&demo, line, 3, "has had no rollout");

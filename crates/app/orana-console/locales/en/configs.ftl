@@ -282,4 +282,5 @@ configs-canary-stop-hint = Its clients get the live version again. The canary co
 message-ends-canary-release = This ends the canary release of <code>{ $data_id }</code>. An undo does not restore it.
 message-canary-release-stays = The canary release of <code>{ $data_id }</code> continues, so its clients do not receive this change.
 message-adds-mask = Line { $line } of <code>{ $key }</code> has the mask that viewers see instead of a secret. Clients would get the mask.
+message-doubtful-syntax = Line { $line } may not be valid { $syntax }: { $reason }
 configs-listeners-incomplete = The list of listeners is incomplete, because a member of the cluster is not responding.

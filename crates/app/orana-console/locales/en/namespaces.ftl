@@ -101,6 +101,7 @@ plan-status = Status
 plan-status-new = New
 plan-status-changed = Changed
 plan-status-same = Same
+plan-status-absent = Absent
 plan-difference = Difference
 plan-lines = { $count ->
     [one] 1 line

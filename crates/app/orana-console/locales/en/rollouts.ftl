@@ -138,6 +138,7 @@ message-ends-rollout = This ends the rollout of <code>{ $data_id }</code>.
 message-gate-not-set = <code>{ $subject }</code> has no readiness gate of its own.
 message-key-removed = This removes <code>{ $keys }</code>. A running Spring application may keep the old value until it restarts.
 message-key-type-changed = <code>{ $key }</code> changes its type from { $from } to { $to }.
+message-key-conflict = <code>{ $data_id }</code> and <code>{ $other }</code> define <code>{ $keys }</code> differently, and an application reads both. The order of its imports decides which value it uses.
 message-keys-moved = <code>{ $from }</code> has moved to <code>{ $to }</code>. Check its indentation.
 message-rollout-aborted = An operator aborted it.
 message-rollout-blocked = The next step was rejected: { $reason }
@@ -172,6 +173,7 @@ message-rollout-is-manual = The rollout of <code>{ $data_id }</code> has a manua
 message-too-many-rollouts = You already have { $count } rollouts in progress in this namespace. Wait for one to end.
 message-unknown-rollout = <code>{ $data_id }</code> has had no rollout in the past week.
 message-probe-policy-not-set = <code>{ $subject }</code> has no probe policy of its own.
+message-prune-empty = The import has no configs, so pruning would delete all of them. Check the directory.
 
 probes = Probe policies
 probes-subtitle = A probe policy tells rollouts and readiness gates where the health endpoints of a service are.

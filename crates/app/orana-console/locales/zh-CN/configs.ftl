@@ -240,4 +240,5 @@ configs-canary-stop-hint = 灰度客户端将重新获取当前版本，灰度�
 message-ends-canary-release = 这会结束 <code>{ $data_id }</code> 的灰度发布，撤销也无法恢复。
 message-canary-release-stays = <code>{ $data_id }</code> 的灰度发布仍会保留，灰度客户端不会收到此变更。
 message-adds-mask = <code>{ $key }</code> 的第 { $line } 行是只读用户看到的掩码，而不是真实的密钥。客户端会收到该掩码。
+message-doubtful-syntax = 第 { $line } 行可能不是有效的 { $syntax }：{ $reason }
 configs-listeners-incomplete = 集群中有节点未响应，监听者列表不完整。

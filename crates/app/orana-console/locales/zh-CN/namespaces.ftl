@@ -83,6 +83,7 @@ plan-status = 状态
 plan-status-new = 新增
 plan-status-changed = 有变更
 plan-status-same = 相同
+plan-status-absent = 已移除
 plan-difference = 差异
 plan-lines = { $count } 行
 plan-lines-differ = { $count } 行不同

@@ -135,6 +135,7 @@ message-ends-rollout = 这将终止 <code>{ $data_id }</code> 的分批发布。
 message-gate-not-set = <code>{ $subject }</code> 没有单独设置就绪门控。
 message-key-removed = 这将删除 <code>{ $keys }</code>。运行中的 Spring 应用可能保留旧值，直到重启。
 message-key-type-changed = <code>{ $key }</code> 的类型由 { $from } 变为 { $to }。
+message-key-conflict = <code>{ $data_id }</code> 和 <code>{ $other }</code> 对 <code>{ $keys }</code> 的定义不同，且有应用同时读取两者。生效的值取决于该应用的导入顺序。
 message-keys-moved = <code>{ $from }</code> 移动到了 <code>{ $to }</code>，请检查缩进。
 message-rollout-aborted = 操作者中止了发布。
 message-rollout-blocked = 下一步被拒绝：{ $reason }
@@ -169,6 +170,7 @@ message-rollout-is-manual = <code>{ $data_id }</code> 处于手动批次，只�
 message-too-many-rollouts = 你在此命名空间已有 { $count } 个进行中的分批发布，请等待其中一个结束。
 message-unknown-rollout = <code>{ $data_id }</code> 过去一周没有分批发布。
 message-probe-policy-not-set = <code>{ $subject }</code> 没有单独设置探测策略。
+message-prune-empty = 导入内容中没有配置，清理会删除全部配置。请检查目录。
 
 probes = 探测策略
 probes-subtitle = 探测策略告诉分批发布和就绪门控，服务的健康端点在哪里。

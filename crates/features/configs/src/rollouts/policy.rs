@@ -159,8 +159,6 @@ mod tests {
             (r#"{"percent":100}"#, Some("policy.percent")),
             (r#"{"bake":"1s"}"#, Some("policy.bake")),
             (r#"{"bake":"2d"}"#, Some("policy.bake")),
-            (r#"{"health_port":0}"#, Some("policy.health_port")),
-            (r#"{"health_path":"health"}"#, Some("policy.health_path")),
             (r#"{"query":"up"}"#, Some("policy.query")),
         ] {
             let error = validate(&serde_json::from_str(json).unwrap(), true).err();

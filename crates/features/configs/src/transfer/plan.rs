@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
-use orana_api::{MessageCode, ProblemCode, message};
+use orana_api::{ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, NamespaceLabel, NewContent, Version, View,
     text_of,
@@ -15,6 +15,7 @@ use orana_kernel::masking::{mask_content, sees_config_secrets};
 use orana_transport::{ApiError, ApiResult};
 use orana_wire::nacos::archive::ArchivedConfig;
 
+use super::named_import::{NamedImport, set_import_tag};
 use super::selection::skipped;
 use super::too_large;
 use crate::editing::next_version;
@@ -35,6 +36,7 @@ pub(super) struct TransferInput {
     /// Namespaces to create unless they exist, by ID.
     pub(super) namespaces: BTreeMap<NamespaceId, NamespaceLabel>,
     pub(super) skipped: Vec<SkippedFile>,
+    pub(super) named: Option<NamedImport>,
 }
 
 /// A configuration on its way to the name `id`.
@@ -126,7 +128,7 @@ fn status_of(present: Option<&Version>, arriving: &Version, may_write: bool) -> 
 
 fn is_written(status: TransferStatus, policy: ConflictPolicy, has_conflicts: bool) -> bool {
     match status {
-        TransferStatus::New => policy != ConflictPolicy::Abort || !has_conflicts,
+        TransferStatus::New | TransferStatus::Absent => policy != ConflictPolicy::Abort || !has_conflicts,
         TransferStatus::Changed => policy == ConflictPolicy::Overwrite,
         TransferStatus::Same => false,
     }
@@ -137,25 +139,21 @@ fn error_line(id: &ConfigId, version: &Version) -> Option<u32> {
         Ok(validation_warnings) => {
             let invalid = validation_warnings
                 .iter()
-                .find(|warning| warning.code == MessageCode::InvalidSyntax)?;
+                .find(|warning| warning.code.is_content_error())?;
             invalid.arguments.get("line")?.parse().ok()
         }
         Err(error) => Some(error.into_problem().errors.first().map_or(1, |error| error.line)),
     }
 }
 
-fn check_unchanged(incoming: &IncomingConfig, present: &Config, planned_at: Option<Revision>) -> ApiResult<()> {
-    let changed = match incoming.content {
-        IncomingContent::Copy { changed, .. } => changed.max(present.changed),
-        IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed,
-    };
+fn check_unchanged(id: &ConfigId, changed: Revision, planned_at: Option<Revision>) -> ApiResult<()> {
     if planned_at.is_none_or(|revision| changed <= revision) {
         return Ok(());
     }
     let cause = message!(
         TransferOutdated,
         "`{data_id}` was changed after the plan was made; load the plan again",
-        data_id = incoming.id.display_data_id()
+        data_id = id.display_data_id()
     );
     Err(ApiError::new(ProblemCode::PreconditionFailed, cause))
 }
@@ -172,6 +170,20 @@ fn new_namespaces(
         caller.check_path("*", "/")?;
     }
     Ok(wanted)
+}
+
+fn absent_row(config: &Config) -> PlannedConfig {
+    PlannedConfig {
+        name: config.id.to_name(),
+        status: TransferStatus::Absent,
+        written: false,
+        lines: 0,
+        diff: String::new(),
+        error_line: None,
+        // The deletion ends it, which has a warning of its own.
+        has_canary_release: false,
+        listeners: None,
+    }
 }
 
 /// The caller must be allowed to write every configuration, also one that stays. Blocks.
@@ -203,8 +215,15 @@ pub(super) fn plan_transfer(
             input.skipped.push(skipped(&id, SkipReason::Generated));
             continue;
         }
-        check_unchanged(&incoming, &present, terms.planned_at)?;
-        let version = incoming.content.into_version(present.version());
+        let changed = match incoming.content {
+            IncomingContent::Copy { changed, .. } => changed.max(present.changed),
+            IncomingContent::File(_) | IncomingContent::DumpRow { .. } => present.changed,
+        };
+        check_unchanged(&id, changed, terms.planned_at)?;
+        let mut version = incoming.content.into_version(present.version());
+        if let Some(named) = &input.named {
+            set_import_tag(&mut version, Some(&named.tag));
+        }
         let before = text_of(present.version());
         replaced_bytes += content_size(present.version());
         arriving_bytes += version.content.len();
@@ -229,6 +248,18 @@ pub(super) fn plan_transfer(
             row.diff = unified_diff(&before, &version.content.display(), sees_config_secrets(caller, &id));
         }
         planned.push((row, PlannedWrite::new(&present, Some(version))));
+    }
+    let absent = input
+        .named
+        .map(|named| named.absent_configs(view, &seen, &input.skipped));
+    for config in absent.transpose()?.unwrap_or_default() {
+        view.check_config(caller, &config.id, Access::Write)?;
+        check_unchanged(&config.id, config.changed, terms.planned_at)?;
+        replaced_bytes += content_size(config.version());
+        if replaced_bytes > MAX_CONFIG_BYTES {
+            return Err(too_large());
+        }
+        planned.push((absent_row(&config), PlannedWrite::new(&config, None)));
     }
     planned.sort_by(|(one, _), (other, _)| (one.status, &one.name).cmp(&(other.status, &other.name)));
 

@@ -232,10 +232,16 @@ impl Diagnostics {
             .standings_of_application(caller, &request.name, request.namespace.as_ref())
             .await?;
         let rates = CallRates::read(&self.features.traffic, GroupBy::Host).await;
+        let mut key_conflicts = Vec::new();
+        let namespaces = BTreeSet::from_iter(standings.iter().map(|one| one.service.id.namespace.clone()));
+        for namespace in namespaces.iter().filter(|_| !caller.is_guest()) {
+            key_conflicts
+                .extend(Box::pin(self.features.configs.key_conflicts_of(caller, namespace, &request.name)).await?);
+        }
         self.run_job(caller, move |this, caller| {
             let name = request.name.as_str();
             let services = standings.iter().map(|service_health| &service_health.service);
-            let readable = services.clone().filter(|service| may_read_details(service, caller));
+            let readable = services.filter(|service| may_read_details(service, caller));
             let summaries = summarize_some(readable, |other| other == name);
 
             let words = SearchWords::new(request.q.as_deref());
@@ -274,7 +280,6 @@ impl Diagnostics {
                     .map(|service_health| service_health.service.id.to_string())
                     .collect()
             };
-            let namespaces = BTreeSet::from_iter(services.map(|service| service.id.namespace.clone()));
             Ok(ApplicationDetails {
                 page: selected.page,
                 name: name.to_owned(),
@@ -282,6 +287,7 @@ impl Diagnostics {
                 provides: ids(&|service_health| service_health.service.provided_by.contains(name)),
                 calls: ids(&|service_health| service_health.called_by.contains(name)),
                 releases: texts(summaries.values().flat_map(|summary| &summary.releases).copied()),
+                key_conflicts,
                 instances: selected.rows,
             })
         })

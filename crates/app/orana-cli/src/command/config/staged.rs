@@ -21,7 +21,7 @@ pub(super) struct StagingArgs {
     rollout: bool,
     /// Give the change only to the clients with these IP addresses or this KEY=VALUE label, until you promote or abort it
     #[arg(long, value_name = "IP,…|KEY=VALUE", conflicts_with_all = ["now", "wait", "no_wait", "PolicyArgs"])]
-    canary: Option<String>,
+    pub(super) canary: Option<String>,
     /// Publish to all clients at once, even if the namespace uses rollouts by default
     #[arg(long, conflicts_with_all = ["rollout", "wait", "no_wait", "PolicyArgs"])]
     now: bool,
@@ -89,7 +89,7 @@ impl StagingArgs {
         }
         let Some(content) = write.content.as_utf8() else {
             return Err(usage(
-                "only UTF-8 content can be staged; convert it, or publish it with `--now`",
+                "the content is not valid UTF-8, so it cannot be staged; convert it, or publish it with `--now`",
             ));
         };
         let request = |dry_run| StartRollout {
@@ -108,14 +108,16 @@ impl StagingArgs {
             reason: change.reason.clone(),
         };
         let client = scope.client;
-        if !change.dry_run {
-            let plan = client.send(&request(true))?;
-            if self.canary.is_some() && plan.receivers.is_empty() {
-                change.confirmation.ask("this release reaches no listening client")?;
-            }
-            change.confirmation.ask_if_risky(|| Ok(plan.change))?;
+        let plan = client.send(&request(true))?;
+        change.review(&plan.change)?;
+        if self.canary.is_some() && plan.receivers.is_empty() && !change.dry_run {
+            change.confirmation.ask("this release reaches no listening client")?;
         }
-        let started = client.send(&request(change.dry_run))?;
+        let started = if change.dry_run {
+            plan
+        } else {
+            client.send(&request(false))?
+        };
         let Some(rollout) = &started.rollout else {
             return report(
                 client,

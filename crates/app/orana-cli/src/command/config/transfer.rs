@@ -20,7 +20,7 @@ use crate::args::namespace_args::{exact_id, namespace_id};
 use crate::args::operator_args::OperatorArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::change_report::changed_namespaces;
-use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::confirmation::{ConfirmationArgs, ForceArgs};
 use crate::terminal::table_cell::row;
 use crate::terminal::{print, progress};
 
@@ -36,6 +36,12 @@ pub(crate) struct ImportArgs {
     /// Import all namespaces of a SQL dump; overrides -n and the context's namespace
     #[arg(short = 'A', long)]
     all_namespaces: bool,
+    /// Name of the source, such as its Git repository. The configs get the tag import:NAME
+    #[arg(long)]
+    name: Option<String>,
+    /// Also delete the configs that an earlier import of this name wrote and that are now absent
+    #[arg(long, requires = "name", conflicts_with = "all_namespaces")]
+    prune: bool,
     #[command(flatten)]
     plan: PlanArgs,
 }
@@ -84,6 +90,8 @@ struct PlanArgs {
     reason: Option<String>,
     #[command(flatten)]
     confirmation: ConfirmationArgs,
+    #[command(flatten)]
+    syntax: ForceArgs,
 }
 
 #[derive(Clone, Copy, PartialEq, ValueEnum)]
@@ -143,11 +151,15 @@ impl ImportArgs {
             diff: false,
             reason: None,
             confirmation,
+            // A migration copies what clients already get.
+            syntax: ForceArgs { force: true },
         };
         ImportArgs {
             source,
             group: None,
             all_namespaces: false,
+            name: None,
+            prune: false,
             plan,
         }
     }
@@ -195,7 +207,9 @@ impl ImportArgs {
             ));
         }
         let import = ImportConfigs {
-            all_namespaces: namespace.is_none(),
+            all_namespaces: namespace.is_none() && !self.prune,
+            name: self.name.clone(),
+            prune: self.prune,
             namespace: namespace.unwrap_or(NamespaceId::public()),
             archive: Some(BASE64_STANDARD.encode(bytes)),
             policy: self.plan.policy.into(),
@@ -296,11 +310,12 @@ impl PlanArgs {
         if self.policy == PolicyArg::Abort && conflicts > 0 && !self.dry_run {
             return Err(abort_error(conflicts));
         }
+        let change = self.syntax.check(plan.change.clone())?;
         if self.dry_run || (count == 0 && plan.new_namespaces.is_empty()) {
             client.report(&plan, "nothing was written")?;
             return Ok(plan.skipped);
         }
-        self.confirmation.ask_if_risky(|| Ok(plan.change.clone()))?;
+        self.confirmation.ask_if_risky(|| Ok(change))?;
         // A script has chosen its policy; a person has only now seen the plan.
         if io::stdin().is_terminal() && io::stderr().is_terminal() {
             let question = format!("this writes {count} of {} configurations", plan.configs.len());
@@ -368,8 +383,10 @@ impl PlanArgs {
         if !plan.new_namespaces.is_empty() {
             print::text(&format!("new namespaces: {}", plan.new_namespaces.join(", ")))?;
         }
+        let absent = Some(plan.count(TransferStatus::Absent)).filter(|count| *count > 0);
+        let absent = absent.map(|count| format!(", {count} absent")).unwrap_or_default();
         print::text(&format!(
-            "{} new, {} changed, {} the same",
+            "{} new, {} changed, {} the same{absent}",
             plan.count(TransferStatus::New),
             plan.count(TransferStatus::Changed),
             plan.count(TransferStatus::Same)
@@ -390,7 +407,8 @@ pub(super) fn action_of(status: TransferStatus, is_written: bool, policy: Policy
         TransferStatus::Changed if is_written => "overwrite",
         TransferStatus::Changed if policy == PolicyArg::Abort => "abort",
         TransferStatus::Changed => "skip",
-        TransferStatus::New | TransferStatus::Same => "",
+        TransferStatus::Absent if is_written => "delete",
+        TransferStatus::New | TransferStatus::Absent | TransferStatus::Same => "",
     }
 }
 

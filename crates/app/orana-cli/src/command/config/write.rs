@@ -7,13 +7,13 @@ use std::process::Command;
 use clap::Args;
 use orana_api::changes::ChangeResult;
 use orana_api::configs::{DeleteConfig, GetConfig, PutConfig, RestoreVersion};
-use orana_api::{ContentBytes, TimeSpan};
+use orana_api::{ContentBytes, MessageCode, TimeSpan};
 
 use super::name::{ConfigScope, NameArgs};
 use super::staged::StagingArgs;
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::change_report::report;
-use crate::terminal::confirmation::ConfirmationArgs;
+use crate::terminal::confirmation::{ConfirmationArgs, ForceArgs};
 use crate::terminal::print;
 
 /// The options of each change.
@@ -27,6 +27,8 @@ pub(in crate::command) struct ChangeArgs {
     pub(in crate::command) reason: Option<String>,
     #[command(flatten)]
     pub(in crate::command) confirmation: ConfirmationArgs,
+    #[command(flatten)]
+    syntax: ForceArgs,
 }
 
 #[derive(Args)]
@@ -82,6 +84,7 @@ pub(in crate::command) struct RollbackArgs {
 }
 
 #[derive(Args)]
+#[command(mut_arg("force", |force| force.hide(true)))]
 pub(in crate::command) struct DeleteArgs {
     #[command(flatten)]
     name: NameArgs,
@@ -105,9 +108,26 @@ pub(super) fn read_text(file: &Path) -> Result<ContentBytes, CommandError> {
 }
 
 impl ChangeArgs {
-    /// A real change asks for confirmation instead of failing. `--dry-run` still fails, so that scripts can lint rules.
+    /// A real change fails in [`ChangeArgs::review`] instead, which names the flag.
     pub(in crate::command) fn allows_invalid_rules(&self) -> bool {
-        !self.dry_run
+        !self.dry_run || self.syntax.force
+    }
+
+    /// Decides from a dry run whether the change may go on. A `--dry-run` fails too, so that scripts can lint content.
+    pub(super) fn review(&self, plan: &ChangeResult) -> Result<(), CommandError> {
+        let plan = self.syntax.check(plan.clone())?;
+        if self.dry_run {
+            return Ok(());
+        }
+        // The server looks for these only in a dry run.
+        for conflict in plan
+            .validation_warnings
+            .iter()
+            .filter(|warning| warning.code == MessageCode::KeyConflict)
+        {
+            print::note(format_args!("warning: {conflict}"));
+        }
+        self.confirmation.ask_if_risky(|| Ok(plan))
     }
 
     /// `send` makes the change, or a dry run if its argument is true.
@@ -117,10 +137,9 @@ impl ChangeArgs {
         outcome: &str,
         send: impl Fn(bool) -> Result<ChangeResult, CommandError>,
     ) -> Result<(), CommandError> {
-        if !self.dry_run {
-            self.confirmation.ask_if_risky(|| send(true))?;
-        }
-        report(scope.client, &send(self.dry_run)?, outcome)
+        let plan = send(true)?;
+        self.review(&plan)?;
+        report(scope.client, &if self.dry_run { plan } else { send(false)? }, outcome)
     }
 
     pub(super) fn publish(&self, scope: &ConfigScope<'_>, write: &PutConfig) -> Result<(), CommandError> {
@@ -148,7 +167,11 @@ fn type_of_data_id(data_id: &str) -> Option<String> {
 impl PutArgs {
     pub(super) fn run(self, scope: &ConfigScope<'_>) -> Result<(), CommandError> {
         let content = read_text(&self.file)?;
-        let config = scope.find_or_new(&self.name)?;
+        // A canary release is meant for a config that clients already read.
+        let config = match self.staging.canary {
+            Some(_) => scope.find(&self.name)?,
+            None => scope.find_or_new(&self.name)?,
+        };
         let etag = match scope.client.send(&GetConfig { config: config.clone() }) {
             Ok(stored) => Some(stored.etag),
             Err(CommandError::Message(FailureKind::NotFound, _)) => None,

@@ -116,7 +116,7 @@ impl PlanTemplate<'_> {
     fn badge(&self, config: &PlannedConfig) -> &'static str {
         match config.status {
             TransferStatus::New => "badge ok",
-            TransferStatus::Changed => "badge warn",
+            TransferStatus::Changed | TransferStatus::Absent => "badge warn",
             TransferStatus::Same => "badge",
         }
     }
@@ -130,7 +130,7 @@ impl PlanTemplate<'_> {
                 .say("plan-lines-differ")
                 .count(changed_lines(&config.diff))
                 .html(),
-            TransferStatus::Same => Html::default(),
+            TransferStatus::Same | TransferStatus::Absent => Html::default(),
         }
     }
 
@@ -138,7 +138,9 @@ impl PlanTemplate<'_> {
         let request = self.request;
         let listeners = config.listeners.unwrap_or(0);
         self.variants(|policy| match (config.status, policy) {
-            (TransferStatus::Same, _) | (TransferStatus::New, ConflictPolicy::Abort) => request.say("plan-nothing"),
+            (TransferStatus::Same | TransferStatus::Absent, _) | (TransferStatus::New, ConflictPolicy::Abort) => {
+                request.say("plan-nothing")
+            }
             (TransferStatus::New, _) if listeners > 0 => request.say("plan-create-followed").count(listeners),
             (TransferStatus::New, _) => request.say("plan-create"),
             (TransferStatus::Changed, ConflictPolicy::Abort) => request.say("plan-stops"),
@@ -175,7 +177,7 @@ impl PlanTemplate<'_> {
         let is_written = |config: &&PlannedConfig| match config.status {
             TransferStatus::New => true,
             TransferStatus::Changed => policy == ConflictPolicy::Overwrite,
-            TransferStatus::Same => false,
+            TransferStatus::Same | TransferStatus::Absent => false,
         };
         let written: Vec<&PlannedConfig> = self.plan.configs.iter().filter(is_written).collect();
         let clients: usize = written.iter().filter_map(|config| config.listeners).sum();
