@@ -200,7 +200,15 @@ fn a_named_import_prunes_only_its_own_configs_and_can_be_undone() {
         api.expect(201, "PUT /v1/configs/public/G/manual?if_none_match=*", "1")?;
         let first = ["kept", "gone", "emptied", "moved", "manual"].map(|file| (file, "1"));
         import("shop", &first, "--policy skip")?;
-        import("bank", &[("moved", "1"), ("foreign", "1")], "--policy overwrite")?;
+        let of_bank = [("moved", "1"), ("foreign", "1")];
+        let refusal = import("bank", &of_bank, "--policy overwrite")
+            .err()
+            .context("no question")?;
+        ensure!(
+            refusal.to_string().contains("belongs to the import `shop`"),
+            "{refusal}"
+        );
+        import("bank", &of_bank, "--policy overwrite --yes")?;
         api.command("config clone G/gone --to-group COPY")?;
         let before = names()?;
 

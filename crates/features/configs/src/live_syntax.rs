@@ -45,7 +45,7 @@ fn check(config: &Config) -> Option<ReportedFinding> {
         },
         Err(error) => {
             let (config, line, reason) = (name, error.line, error.message.replace('`', "'"));
-            if is_certain(&error) {
+            if is_certain(&error, &text) {
                 Finding::InvalidYaml { config, line, reason }
             } else {
                 Finding::DoubtfulYaml { config, line, reason }
@@ -118,7 +118,7 @@ mod tests {
             ("a: !custom 1", false),
         ] {
             let error = syntax::check_yaml(text).unwrap_err();
-            assert_eq!(is_certain(&error), expected, "{text:?}: {}", error.message);
+            assert_eq!(is_certain(&error, text), expected, "{text:?}: {}", error.message);
         }
     }
 }

@@ -218,6 +218,7 @@ impl Configs {
             )));
         }
         let mut change = PlannedChange::new(order.event, plan.writes);
+        change.warnings = plan.warnings;
         for (id, label) in &plan.new_namespaces {
             change.records.push(label.to_creation(id));
         }

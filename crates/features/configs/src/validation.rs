@@ -28,7 +28,14 @@ const CERTAIN_ERRORS: [&str; 11] = [
 ];
 
 /// Whether Java cannot read a YAML text with this error either.
-pub(crate) fn is_certain(error: &ContentError) -> bool {
+pub(crate) fn is_certain(error: &ContentError, text: &str) -> bool {
+    // Java accepts any indentation in a quoted value, but only if its quote is closed.
+    let rest = text.lines().skip((error.line as usize).saturating_sub(1));
+    let mut quotes = rest.flat_map(str::chars).filter(|letter| matches!(letter, '"' | '\''));
+    if error.message.contains("quoted scalar") && quotes.next().is_some_and(|first| quotes.all(|other| other != first))
+    {
+        return true;
+    }
     let is_about_tabs = error
         .message
         .split(|letter: char| !letter.is_alphabetic())
@@ -110,7 +117,7 @@ fn warn(syntax: &str, text: &str, checked: Result<(), ContentError>) -> Vec<Mess
     let Err(error) = checked else { return Vec::new() };
     let line = text.lines().nth((error.line as usize).saturating_sub(1));
     let is_definite = if syntax == "YAML" {
-        is_certain(&error)
+        is_certain(&error, text)
     } else {
         !line.is_some_and(|line| line.contains("${"))
     };
@@ -286,6 +293,7 @@ mod tests {
             (r#"a: "C:\users""#, InvalidSyntax),
             (r#"a: "x" y"#, InvalidSyntax),
             ("a: [1]]", InvalidSyntax),
+            ("a: \"x\nb: 3", InvalidSyntax),
             ("a:\n  b: [1,\n2]", DoubtfulSyntax),
             ("a:\n  b: \"x\ny\"", DoubtfulSyntax),
         ] {

@@ -105,7 +105,11 @@ pub fn health_probe(records: &Records, service: &Service, instance: &Instance, k
     let policy = ProbePolicyRecord::of_instance(records, service, instance);
     let authorization = policy.authorization().filter(|_| policy.trusts(records, instance));
     let primary = instance.primary();
-    let record = instance.record();
+    // Other accounts can override the metadata, and would then choose the port that gets the credentials.
+    let record = match authorization {
+        Some(_) => primary.record(&instance.address),
+        None => instance.record(),
+    };
     let of_eureka = (primary.protocol == Some(ClientProtocol::Eureka)).then(|| eureka_endpoint(&record));
     let (port, path) = match of_eureka.flatten() {
         Some((port, path)) => (Some(port), path),

@@ -233,6 +233,8 @@ pub struct WatchedRequests {
     pub bursts: Vec<RequestCounts>,
     /// The latest interval; `null` if the counters could not be read.
     pub latest: Option<RequestCounts>,
+    /// When they were last read, in milliseconds since the Unix epoch.
+    pub read_at: Option<Timestamp>,
 }
 
 /// One stage of a rollout.
@@ -260,6 +262,8 @@ pub struct WatchedInstance {
     pub is_serving: bool,
     /// When it got the new content, in milliseconds since the Unix epoch; `null` while it is part of the baseline.
     pub canary_since: Option<Timestamp>,
+    /// Whether it has had the content of another rollout during this stage, so that it is no baseline for this one.
+    pub is_other_canary: bool,
     /// Whether it was passing when the current stage started, or has passed a check since.
     pub was_healthy: bool,
     /// Its latest 12 results that differ from the previous one, the oldest one first.

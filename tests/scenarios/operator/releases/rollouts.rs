@@ -1,7 +1,7 @@
 //! Staged rollouts through the CLI and the console.
 
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex};
@@ -40,6 +40,7 @@ struct Application {
     /// Overrides the status of the endpoint. Dropping it stops the application.
     outage: Sender<bool>,
     actuator: Arc<Mutex<Actuator>>,
+    address: SocketAddr,
 }
 
 struct Shop {
@@ -71,7 +72,7 @@ impl Application {
         let contents = Arc::new(Mutex::new(vec![read_and_listen(&connection, "order.yaml")?]));
         let (outage, outages) = mpsc::channel();
         let seen = contents.clone();
-        let actuator = pod.actuator.clone();
+        let (actuator, address) = (pod.actuator.clone(), pod.address);
         thread::spawn(move || {
             let (mut has_outage, mut is_stuck) = (false, false);
             loop {
@@ -105,6 +106,7 @@ impl Application {
             contents,
             outage,
             actuator,
+            address,
         })
     }
 }
@@ -409,6 +411,17 @@ fn a_protected_endpoint_is_found_before_anything_is_published() {
             &shop.cli.command(&format!("{set} --account (anonymous) -o json"))?,
             &[r#""status": 200"#],
         )?;
+        // Overridden metadata must not redirect the credentials.
+        let address = shop.applications[0].address.ip().to_string();
+        let port = shop.applications[0].address.port().to_string();
+        let fields = [
+            ("serviceName", "order"),
+            ("ip", &address),
+            ("port", &port),
+            ("metadata", r#"{"management.port":"1"}"#),
+        ];
+        ProtocolClients::new(shop.cluster.ports[0])?.nacos("PUT ns/instance", &fields)?;
+        ensure!(!shop.put(BAD, "--rollout --dry-run -o json")?.contains(":1/shop"));
         for path in ["/v1/probes", "/probes", "/probes/set?service=order", "/v1/audit"] {
             let (_, page) = http::request(shop.cluster.ports[0].http, "GET", path, "", "")?;
             ensure!(

@@ -17,6 +17,7 @@ const RISKY_WARNINGS: &[MessageCode] = &[
     MessageCode::DoubtfulSyntax,
     MessageCode::InvalidContent,
     MessageCode::EndsCanaryRelease,
+    MessageCode::ImportTakesOver,
     MessageCode::AddsMask,
     MessageCode::NotUtf8,
     MessageCode::RevisionInUse,

@@ -170,10 +170,13 @@ message-rollout-blind = No instance can be checked ({ $example }), so nothing is
 message-rollout-health-only = No instance exposes request counts, so the rollout misses requests that fail while the health check passes.
 message-rollout-waiting = It is waiting for the rollout of another config, whose canaries it would share.
 message-rollout-is-manual = The rollout of <code>{ $data_id }</code> has a manual stage, which can only be promoted or aborted.
+message-rollout-counters-lost = The canaries no longer report their request counts.
+message-rollout-already-failing = Instances that fail already, such as { $host }, say nothing about the change and may need a restart: { $count }.
 message-too-many-rollouts = You already have { $count } rollouts in progress in this namespace. Wait for one to end.
 message-unknown-rollout = <code>{ $data_id }</code> has had no rollout in the past week.
 message-probe-policy-not-set = <code>{ $subject }</code> has no probe policy of its own.
 message-prune-empty = The import has no configs, so pruning would delete all of them. Check the directory.
+message-import-takes-over = <code>{ $data_id }</code> belongs to the import <code>{ $other }</code>, and this one takes it over.
 
 probes = Probe policies
 probes-subtitle = A probe policy tells rollouts and readiness gates where the health endpoints of a service are.

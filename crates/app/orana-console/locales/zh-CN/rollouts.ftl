@@ -167,10 +167,13 @@ message-rollout-blind = 所有实例都无法检查（{ $example }），因此�
 message-rollout-health-only = 没有实例提供请求计数，因此健康检查通过而请求失败的情况无法被发现。
 message-rollout-waiting = 正在等待另一个配置的分批发布，以免使用相同的灰度实例。
 message-rollout-is-manual = <code>{ $data_id }</code> 处于手动批次，只能全量发布或中止。
+message-rollout-counters-lost = 灰度实例不再上报请求计数。
+message-rollout-already-failing = 有 { $count } 个实例（如 { $host }）已经异常，它们无法反映变更的效果，并且可能需要重启。
 message-too-many-rollouts = 你在此命名空间已有 { $count } 个进行中的分批发布，请等待其中一个结束。
 message-unknown-rollout = <code>{ $data_id }</code> 过去一周没有分批发布。
 message-probe-policy-not-set = <code>{ $subject }</code> 没有单独设置探测策略。
 message-prune-empty = 导入内容中没有配置，清理会删除全部配置。请检查目录。
+message-import-takes-over = <code>{ $data_id }</code> 属于导入 <code>{ $other }</code>，本次导入将接管它。
 
 probes = 探测策略
 probes-subtitle = 探测策略告诉分批发布和就绪门控，服务的健康端点在哪里。

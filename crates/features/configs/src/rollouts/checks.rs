@@ -35,7 +35,7 @@ const MAX_PROBES_PER_HOST: usize = 4;
 const MAX_SOURCES_PER_HOST: usize = 8;
 const MAX_SPANS: usize = 12;
 /// Every second round.
-const SCRAPE_INTERVAL: Duration = Duration::from_millis(3_500);
+pub(super) const SCRAPE_INTERVAL: Duration = Duration::from_millis(3_500);
 /// While no instance has had request counts.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(30);
 /// The scrapes that take longer wait for the next round, so that they do not hold up the health checks.
@@ -181,7 +181,12 @@ fn is_scrape_due(instance: &WatchedInstance, probed: CheckResult, interval: Dura
 }
 
 /// Stores a reading of an instance's counters, and returns the requests since the previous one.
-fn record_reading(instance: &mut WatchedInstance, reading: Option<(String, RequestCounts)>) -> Option<RequestCounts> {
+fn record_reading(
+    instance: &mut WatchedInstance,
+    reading: Option<(String, RequestCounts)>,
+    now: Timestamp,
+) -> Option<RequestCounts> {
+    instance.scraped_at = Some(now);
     let Some((url, counters)) = reading else {
         instance.requests.as_mut()?.latest = None;
         return None;
@@ -195,6 +200,7 @@ fn record_reading(instance: &mut WatchedInstance, reading: Option<(String, Reque
     if requests.url != url {
         (requests.url, requests.counters) = (url, counters);
     }
+    requests.read_at = Some(now);
     Some(take_interval(requests, counters))
 }
 
@@ -337,8 +343,7 @@ impl Configs {
         for (position, reading) in join_all(Vec::from_iter(scrapes)).await {
             let Ok(reading) = reading else { continue };
             let instance = &mut rollout.instances[position];
-            instance.scraped_at = Some(now);
-            let interval = record_reading(instance, reading).filter(|_| rollout.state.is_active());
+            let interval = record_reading(instance, reading, now).filter(|_| rollout.state.is_active());
             if let Some((requests, interval)) = instance.requests.as_mut().zip(interval) {
                 count_interval(requests, interval);
                 if instance.canary_since.is_some() {

@@ -17,7 +17,7 @@ use orana_state::{AccountId, Command, CommandAction};
 use orana_transport::ApiResult;
 use tokio::time::{Instant, MissedTickBehavior};
 
-use super::decision::decide;
+use super::decision::{decide, find_failure};
 use super::listeners::StageableListeners;
 use super::neighbors::{Neighbors, waiting_cause};
 use super::record::{OpenRollout, deletion, stored_rollouts};
@@ -135,6 +135,10 @@ impl Configs {
             self.run_checks(&view, &mut open.record, audience, &listeners).await;
             let now = wall_time();
             let is_stop = |transition: &Transition| !matches!(transition, Transition::Advance | Transition::Complete);
+            // Reading all rollouts of the namespace is too expensive for every round.
+            if open.record.rollout.state.is_active() && find_failure(&open.record.rollout, now).is_some() {
+                Neighbors::read(view.records(), &open.record.rollout, now).mark(&mut open.record.rollout);
+            }
             let decided = decide(&open.record.rollout, now - quorum_since.elapsed(), now);
             let is_waiting = decided == Some(Transition::Advance) && is_blocked(&view, &open, &listeners, now);
             let rollout = &mut open.record.rollout;

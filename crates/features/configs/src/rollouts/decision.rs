@@ -22,6 +22,8 @@ const BASELINE_QUIET_TIME: Duration = Duration::from_secs(15);
 pub(super) const NOISE_RATIO: usize = 4;
 /// How long canaries may fail while the baseline flaps, before an operator is asked.
 const MAX_UNSETTLED_TIME: Duration = Duration::from_secs(30);
+/// Counters are read every four seconds, so older ones have missed a reading.
+const MAX_COUNTER_AGE: Duration = Duration::from_secs(10);
 /// How long a new process may fail its checks because it is still starting.
 const STARTUP_TIME: Duration = Duration::from_mins(2);
 /// Clients reconnect and register again within this time after a member fails.
@@ -113,14 +115,17 @@ fn canaries(rollout: &Rollout) -> impl Iterator<Item = &WatchedInstance> + Clone
     rollout.instances.iter().filter(|one| one.canary_since.is_some())
 }
 
+/// The canaries of a service and its baseline.
+fn of_service(rollout: &Rollout, group: Option<usize>) -> impl Iterator<Item = &WatchedInstance> {
+    let instances = rollout.instances.iter().filter(move |one| one.service_group == group);
+    instances.filter(|one| one.canary_since.is_some() || !one.is_other_canary)
+}
+
 /// Services have different dependencies, so one says nothing about the health of another.
 fn judge_service(rollout: &Rollout, group: Option<usize>, now: Timestamp) -> Baseline {
     let [canaries, baseline] = [true, false].map(|is_canary| {
-        let of_service = rollout
-            .instances
-            .iter()
-            .filter(|one| one.service_group == group && one.was_healthy);
-        let selected = of_service.filter(|one| one.canary_since.is_some() == is_canary);
+        let selected =
+            of_service(rollout, group).filter(|one| one.was_healthy && one.canary_since.is_some() == is_canary);
         Vec::from_iter(selected.map(|one| Checks(&one.checks)))
     });
     judge_baseline(&canaries, &baseline, now)
@@ -154,7 +159,7 @@ fn find_rejection(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Messag
 /// The request counts of each service that has canaries.
 fn comparisons(rollout: &Rollout) -> impl Iterator<Item = Comparison> {
     let services = BTreeSet::from_iter(canaries(rollout).map(|one| one.service_group));
-    let compare = |group| Comparison::of(rollout.instances.iter().filter(|one| one.service_group == group));
+    let compare = |group| Comparison::of(of_service(rollout, group));
     services.into_iter().map(compare)
 }
 
@@ -172,7 +177,7 @@ fn find_errors(rollout: &Rollout) -> Option<(Baseline, Message)> {
 }
 
 /// If canaries fail by any signal: what the baseline shows by the same signal, and the cause for a rollback.
-fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)> {
+pub(super) fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baseline, Message)> {
     if let Some(rejection) = find_rejection(rollout, now) {
         return Some(rejection);
     }
@@ -236,6 +241,15 @@ fn missing_for(canary: &WatchedInstance, now: Timestamp) -> Option<Duration> {
     Checks(&canary.checks).lasted(is_missing, now)
 }
 
+/// Whether most canaries with counters have not reported them lately. A change that fails requests can break that too.
+fn has_lost_counters(rollout: &Rollout, started_at: Timestamp, now: Timestamp) -> bool {
+    let readings = Vec::from_iter(canaries(rollout).filter_map(|one| one.requests.as_ref()?.read_at));
+    let stale = readings
+        .iter()
+        .filter(|at| **at <= started_at || now - **at > MAX_COUNTER_AGE);
+    stale.count() * 2 > readings.len()
+}
+
 fn pause_without_signal() -> Transition {
     Transition::Pause(message!(
         RolloutNoSignal,
@@ -285,6 +299,13 @@ fn judge_progress(rollout: &Rollout, quorum_since: Timestamp, now: Timestamp) ->
 
     if now < bake_ends_at + MAX_UNSETTLED_TIME && comparisons(rollout).any(Comparison::is_suspicious) {
         return None;
+    }
+    if has_lost_counters(rollout, started_at, now) && !is_time_only {
+        let cause = message!(
+            RolloutCountersLost,
+            "the canaries no longer report their request counts"
+        );
+        return (now >= bake_ends_at + MAX_UNSETTLED_TIME).then_some(Transition::Pause(cause));
     }
     // Canaries without a health endpoint show something only if they get requests.
     if rollout.judged_by == Evidence::Nothing && rollout.policy.query.is_none() && !is_time_only {
@@ -498,6 +519,27 @@ pub(super) mod tests {
             }
             assert_eq!(outcome(&rollout, seconds), expected, "{of_canary:?} / {of_baseline:?}");
         }
+    }
+
+    #[test]
+    fn a_stage_does_not_pass_while_the_counters_of_its_canaries_are_lost() {
+        for (read_at, seconds, expected) in [
+            (96, 100, "Advance"),
+            (80, 100, "wait"),
+            (80, 130, "rollout-counters-lost"),
+        ] {
+            let mut rollout = rollout(&[HEALTHY], &[HEALTHY]);
+            rollout.instances[0].requests.insert(Default::default()).read_at = Some(at(read_at));
+            assert_eq!(outcome(&rollout, seconds), expected);
+        }
+    }
+
+    #[test]
+    fn the_canary_of_another_rollout_is_no_baseline() {
+        let mut rollout = rollout(&[FAILING], &[FAILING, HEALTHY]);
+        assert_eq!(outcome(&rollout, 54), "rollout-both-failing");
+        rollout.instances[1].is_other_canary = true;
+        assert_eq!(outcome(&rollout, 54), "roll back");
     }
 
     #[test]

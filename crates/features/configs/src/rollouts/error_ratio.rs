@@ -96,6 +96,14 @@ impl Comparison {
     }
 }
 
+/// Whether an instance has had so many errors that they could hide those of a change. They may be from a past incident.
+pub(super) fn has_past_errors(instance: &WatchedInstance) -> bool {
+    instance
+        .requests
+        .as_ref()
+        .is_some_and(|requests| requests.before.ratio() > MARGIN_OVER_TIME)
+}
+
 /// Stores a reading of the counters, and returns the requests since the previous one.
 pub(super) fn take_interval(requests: &mut WatchedRequests, counters: RequestCounts) -> RequestCounts {
     if counters.requests.saturating_add(MAX_READING_ERROR) < requests.counters.requests {
@@ -120,7 +128,7 @@ pub(super) fn count_interval(requests: &mut WatchedRequests, interval: RequestCo
 pub(super) fn restart_count(requests: &mut WatchedRequests, is_reference: bool) {
     let during = std::mem::take(&mut requests.during);
     requests.bursts.clear();
-    if is_reference && during.requests >= MIN_REFERENCE_REQUESTS {
+    if is_reference && (during.requests >= MIN_REFERENCE_REQUESTS || is_worse(requests.before, during, MARGIN)) {
         requests.before = during;
     } else if is_reference {
         requests.before = requests.before + during;
@@ -186,6 +194,19 @@ mod tests {
             (counts(9, 8), counts(6, 6)),
         ] {
             assert_eq!(take_interval(&mut requests, reading), expected, "{reading:?}");
+        }
+    }
+
+    #[test]
+    fn recent_requests_replace_the_errors_of_a_past_incident() {
+        for (during, expected) in [(counts(0, 40), counts(0, 40)), (counts(1, 4), counts(401, 1_404))] {
+            let mut requests = WatchedRequests {
+                before: counts(400, 1_400),
+                during,
+                ..WatchedRequests::default()
+            };
+            restart_count(&mut requests, true);
+            assert_eq!(requests.before, expected);
         }
     }
 

@@ -35,8 +35,10 @@ impl FeatureRecord for ChoiceRecord {
 /// The instances of one rollout that are canaries of others, by host.
 #[derive(Default)]
 pub(super) struct Neighbors {
-    /// They are chosen last.
-    pub(super) taken: BTreeSet<String>,
+    /// They are no baseline.
+    taken: BTreeSet<String>,
+    /// The addresses of manual stages. Their records do not know when a direct publish has ended them.
+    manual: BTreeSet<String>,
     /// A stage that needs one of these waits.
     blocking: BTreeSet<String>,
 }
@@ -67,6 +69,9 @@ impl Neighbors {
         let age = |rollout: &Rollout| (rollout.id, rollout.config.group.clone(), rollout.config.data_id.clone());
         let mut neighbors = Neighbors::default();
         for other in others {
+            neighbors
+                .manual
+                .extend(other.audience.iter().flat_map(|audience| audience.addresses.clone()));
             let bake = other.policy.bake_time().0.min(own.policy.bake_time().0);
             let is_baking = other.stage_started_at().is_some_and(|start| now < start + bake);
             let is_blocking = other.state == RolloutState::Running && (is_baking || age(other) < age(own));
@@ -78,6 +83,18 @@ impl Neighbors {
             }
         }
         neighbors
+    }
+
+    /// Whether a host should be chosen last.
+    pub(super) fn avoid(&self, host: &str) -> bool {
+        self.taken.contains(host) || self.manual.contains(host)
+    }
+
+    /// Takes the canaries of other rollouts out of the baseline, for the rest of the stage.
+    pub(super) fn mark(&self, rollout: &mut Rollout) {
+        for instance in &mut rollout.instances {
+            instance.is_other_canary |= self.taken.contains(&instance.host);
+        }
     }
 
     /// Whether the audience must not grow from `before` to `after` yet.

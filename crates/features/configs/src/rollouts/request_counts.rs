@@ -13,7 +13,8 @@ use crate::Configs;
 
 /// Dubbo serves its metrics on the QoS port, which a provider does not register.
 const QOS_PORT: u16 = 22_222;
-/// What Micrometer reports as the `uri` of a request that no handler matches, such as a probe at a wrong path.
+/// What Micrometer reports as the `uri` of a request that no handler matches, such as a probe at a wrong path. A catch-all
+/// handler has the same `uri`, so the errors there count.
 const UNMATCHED_URIS: [&str; 2] = ["/**", "NOT_FOUND"];
 /// Each takes one or two requests to subtract.
 const MAX_OWN_URIS: usize = 8;
@@ -107,7 +108,7 @@ impl MetricsSource {
     fn is_own_uri(&self, uri: &str) -> bool {
         let stem = uri.split(['*', '{']).next().unwrap_or(uri).trim_end_matches('/');
         let is_probed = !stem.is_empty() && self.own_paths.iter().any(|path| path.ends_with(stem));
-        is_probed || uri == "/actuator" || uri.starts_with("/actuator/") || UNMATCHED_URIS.contains(&uri)
+        is_probed || uri == "/actuator" || uri.starts_with("/actuator/")
     }
 
     /// What one line of Prometheus' text format adds; `None` if it is no request counter of this application.
@@ -124,7 +125,9 @@ impl MetricsSource {
             return None;
         }
         let is_internal = if is_http {
-            label(labels, "uri").is_some_and(|uri| self.is_own_uri(uri))
+            label(labels, "uri").is_some_and(|uri| {
+                self.is_own_uri(uri) || (UNMATCHED_URIS.contains(&uri) && label(labels, "status") == Some("404"))
+            })
         } else {
             label(labels, "interface").is_some_and(|interface| interface.starts_with("org.apache.dubbo.met"))
         };
@@ -200,7 +203,9 @@ impl Configs {
     ) -> Option<Option<u64>> {
         let all = self.read_metric(owner, source, query).await?;
         let mut count = all.count();
-        let own_uris = Vec::from_iter(all.uris().filter(|uri| source.is_own_uri(uri)).take(MAX_OWN_URIS));
+        let is_ignored =
+            |uri: &str| source.is_own_uri(uri) || (UNMATCHED_URIS.contains(&uri) && !query.contains("SERVER_ERROR"));
+        let own_uris = Vec::from_iter(all.uris().filter(|uri| is_ignored(uri)).take(MAX_OWN_URIS));
         for uri in own_uris {
             let query = format!("{query}tag=uri:{}", percent::encode(uri));
             count = count.saturating_sub(self.read_metric(owner, source, &query).await?.count());
@@ -253,7 +258,7 @@ mod tests {
             ("/shop/manage/health", "/manage/health/**", true),
             ("/shop/manage/health", "/manage/metrics/{requiredMetricName}", true),
             ("/ping", "/ping", true),
-            ("/actuator/health", "/**", true),
+            ("/actuator/health", "/**", false),
             ("/actuator/health", "/", false),
             ("/actuator/health", "/{id}", false),
             ("/actuator/health", "/actuators/{id}", false),
@@ -272,6 +277,11 @@ mod tests {
         };
         for (text, application, expected) in [
             (String::new(), None, None),
+            (
+                http(r#"status="404",uri="/**""#, "9") + &http(r#"status="500",uri="/**""#, "2"),
+                None,
+                Some((2, 2)),
+            ),
             ("jvm_threads_live 12\n".to_owned(), None, None),
             (http(r#"status="503",uri="/actuator/health""#, "9"), None, Some((0, 0))),
             (

@@ -56,7 +56,14 @@ fn candidates(
 ) -> Candidates {
     let mut by_service: BTreeMap<_, Vec<&String>> = BTreeMap::new();
     let mut unsuitable = Vec::new();
-    for instance in &rollout.instances {
+    // Old errors would excuse new ones, so the instances with the fewest come first.
+    let mut instances = Vec::from_iter(&rollout.instances);
+    instances.sort_by_key(|one| {
+        one.requests
+            .as_ref()
+            .map_or(0, |counts| (counts.before.ratio() * 100.0) as u64)
+    });
+    for instance in instances {
         if instance.was_healthy && instance.is_serving {
             by_service
                 .entry(instance.service_group)
@@ -70,9 +77,9 @@ fn candidates(
     let mut further = Vec::new();
     let mut reserved = Vec::new();
     let mut last = Vec::new();
-    unsuitable.sort_by_key(|host| neighbors.taken.contains(*host));
+    unsuitable.sort_by_key(|host| neighbors.avoid(host));
     for hosts in by_service.values_mut() {
-        hosts.sort_by_key(|host| neighbors.taken.contains(*host));
+        hosts.sort_by_key(|host| neighbors.avoid(host));
         let canaries = hosts.iter().filter(|host| audience.includes(host)).count();
         for (number, host) in (canaries + 1..).zip(hosts.iter().filter(|host| !audience.includes(host))) {
             let percent = number * 100 / hosts.len();
@@ -145,11 +152,13 @@ pub(super) fn enter_stage(
         if let Some(requests) = &mut instance.requests {
             restart_count(requests, !is_resumed && instance.canary_since.is_none());
         }
+        instance.is_other_canary = false;
         // A canary that is still failing when its rollout is resumed must not be mistaken for one that never worked.
         let is_failing_canary =
             instance.canary_since.is_some() && instance.latest().is_some_and(CheckResult::is_failure);
         instance.was_healthy &= is_failing_canary || instance.latest().is_some_and(CheckResult::is_passing);
     }
+    neighbors.mark(rollout);
     let count_canaries = |audience: &StageAudience| listening.iter().filter(|host| audience.includes(host)).count();
     // Name the canary even if there is only one instance, because other instances may just be reconnecting.
     if rollout.stage > 0 && rollout.stage + 1 == rollout.stages.len() {

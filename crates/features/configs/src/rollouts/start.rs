@@ -20,8 +20,9 @@ use orana_state::audit::AuditNote;
 use orana_state::{RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult, shorten};
 
-use super::checks::evidence_of;
+use super::checks::{SCRAPE_INTERVAL, evidence_of};
 use super::decision::has_signal;
+use super::error_ratio::has_past_errors;
 use super::listeners::{Participant, StageableListeners};
 use super::neighbors::{Neighbors, claim_choice, waiting_cause};
 use super::policy::namespace_policy;
@@ -183,6 +184,20 @@ fn limitations(rollout: &Rollout, listeners: &StageableListeners) -> ApiResult<V
         )),
         None => {}
     }
+    let failing = Vec::from_iter(
+        rollout
+            .instances
+            .iter()
+            .filter(|one| one.latest().is_some_and(CheckResult::is_failure)),
+    );
+    if let Some(first) = failing.first() {
+        warnings.push(message!(
+            RolloutAlreadyFailing,
+            "instances that fail already, such as {host}, say nothing about the change and may need a restart: {count}",
+            host = first.host,
+            count = failing.len()
+        ));
+    }
     if !is_blind && rollout.policy.query.is_none() && rollout.instances.iter().all(|one| one.requests.is_none()) {
         warnings.push(message!(
             RolloutHealthOnly,
@@ -293,6 +308,11 @@ impl Configs {
         };
         // Only the failure of a canary that was healthy before says anything about the change.
         self.run_checks(&view, &mut record, Some(&audience), &listeners).await;
+        if !is_dry_run && record.rollout.instances.iter().any(has_past_errors) {
+            // A second reading shows how the instances do now.
+            tokio::time::sleep(SCRAPE_INTERVAL).await;
+            self.run_checks(&view, &mut record, Some(&audience), &listeners).await;
+        }
         change.dry_run = is_dry_run;
         for warning in limitations(&record.rollout, &listeners)? {
             change.warnings.push(warning.to_string());

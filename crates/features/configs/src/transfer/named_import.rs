@@ -5,10 +5,12 @@
 use std::collections::BTreeSet;
 
 use orana_api::transfers::{ImportConfigs, SkippedFile};
-use orana_api::{TextList, message};
+use orana_api::{Message, TextList, message};
 use orana_catalog::{Config, ConfigId, Version, View};
 use orana_core::NamespaceId;
 use orana_transport::{ApiError, ApiResult};
+
+use crate::planned_change::PlannedWrite;
 
 const TAG_PREFIX: &str = "import:";
 const MAX_NAME_BYTES: usize = 64;
@@ -35,6 +37,22 @@ pub(super) fn set_import_tag(version: &mut Version, own: Option<&str>) {
 }
 
 impl NamedImport {
+    /// Warns if the import takes a config from another one. Only this one could prune it then, although both have it.
+    pub(super) fn check_takeover(&self, write: &PlannedWrite) -> Option<Message> {
+        write.after.as_ref()?;
+        let TextList(tags) = TextList::split(&write.before.as_ref()?.attributes.tags);
+        let other = tags
+            .iter()
+            .filter(|tag| **tag != self.tag)
+            .find_map(|tag| tag.strip_prefix(TAG_PREFIX))?;
+        Some(message!(
+            ImportTakesOver,
+            "`{data_id}` belongs to the import `{other}`, and this one takes it over",
+            data_id = write.id.display_data_id(),
+            other = other
+        ))
+    }
+
     pub(super) fn of(request: &ImportConfigs) -> ApiResult<Option<NamedImport>> {
         let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "-_./".contains(letter);
         match &request.name {

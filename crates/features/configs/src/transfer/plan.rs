@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use orana_access::{Caller, Role};
 use orana_api::transfers::{ConflictPolicy, PlannedConfig, SkipReason, SkippedFile, TransferStatus};
-use orana_api::{ProblemCode, message};
+use orana_api::{Message, ProblemCode, message};
 use orana_catalog::{
     Access, AttributePatch, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, NamespaceLabel, NewContent, Version, View,
     text_of,
@@ -69,6 +69,7 @@ pub(super) struct PlannedTransfer {
     /// Sorted by status.
     pub(super) rows: Vec<PlannedConfig>,
     pub(super) writes: Vec<PlannedWrite>,
+    pub(super) warnings: Vec<Message>,
     pub(super) new_namespaces: BTreeMap<NamespaceId, NamespaceLabel>,
     pub(super) skipped: Vec<SkippedFile>,
 }
@@ -238,7 +239,8 @@ pub(super) fn plan_transfer(
             lines: version.content.display().lines().count(),
             diff: String::new(),
             error_line: error_line(&id, &version),
-            has_canary_release: !present.canary.is_empty(),
+            // The write ends an automatic rollout, which has a warning of its own.
+            has_canary_release: present.canary.len() > usize::from(present.staged().is_some()),
             listeners: None,
         };
         if status == TransferStatus::Changed {
@@ -251,6 +253,7 @@ pub(super) fn plan_transfer(
     }
     let absent = input
         .named
+        .as_ref()
         .map(|named| named.absent_configs(view, &seen, &input.skipped));
     for config in absent.transpose()?.unwrap_or_default() {
         view.check_config(caller, &config.id, Access::Write)?;
@@ -267,12 +270,16 @@ pub(super) fn plan_transfer(
     let mut decided = PlannedTransfer {
         rows: Vec::new(),
         writes: Vec::new(),
+        warnings: Vec::new(),
         new_namespaces: new_namespaces(view, caller, input.namespaces)?,
         skipped: input.skipped,
     };
     for (mut row, write) in planned {
         row.written = is_written(row.status, terms.policy, has_conflicts);
         if row.written {
+            decided
+                .warnings
+                .extend(input.named.as_ref().and_then(|named| named.check_takeover(&write)));
             decided.writes.push(write);
         }
         decided.rows.push(row);

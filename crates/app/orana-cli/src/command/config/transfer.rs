@@ -316,6 +316,15 @@ impl PlanArgs {
             return Ok(plan.skipped);
         }
         self.confirmation.ask_if_risky(|| Ok(change))?;
+        let is_followed =
+            |config: &&PlannedConfig| config.status == TransferStatus::Absent && config.listeners != Some(0);
+        if let Some(config) = plan.configs.iter().find(is_followed) {
+            let risk = format!(
+                "this deletes configs that clients may listen to, such as `{}`",
+                config.name.data_id
+            );
+            self.confirmation.ask(&risk)?;
+        }
         // A script has chosen its policy; a person has only now seen the plan.
         if io::stdin().is_terminal() && io::stderr().is_terminal() {
             let question = format!("this writes {count} of {} configurations", plan.configs.len());
@@ -371,12 +380,12 @@ impl PlanArgs {
                 ))?;
             }
         }
-        for warning in plan
-            .change
-            .validation_warnings
-            .iter()
-            .filter(|warning| warning.code == MessageCode::NotUtf8)
-        {
+        for warning in plan.change.validation_warnings.iter().filter(|warning| {
+            matches!(
+                warning.code,
+                MessageCode::NotUtf8 | MessageCode::EndsRollout | MessageCode::ImportTakesOver
+            )
+        }) {
             print::note(format_args!("warning: {warning}"));
         }
         print_skipped(&plan.skipped);

@@ -290,7 +290,7 @@ pub(super) async fn review_action(config: &OpenConfig<'_>, action: &str) -> Page
     let cause = rollout.cause.map(|cause| cause.code);
     let lacks_signal = matches!(
         cause,
-        Some(MessageCode::RolloutNoSignal | MessageCode::RolloutQueryNoData)
+        Some(MessageCode::RolloutNoSignal | MessageCode::RolloutQueryNoData | MessageCode::RolloutCountersLost)
     );
     if action == RolloutAction::Resume && lacks_signal {
         let label = request.say("rollouts-time-only");
