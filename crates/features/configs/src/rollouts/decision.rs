@@ -7,6 +7,7 @@ use std::time::Duration;
 use orana_api::rollouts::{CheckResult, CheckSpan, Evidence, RequestCounts, Rollout, RolloutState, WatchedInstance};
 use orana_api::{Message, MessageCode, message};
 use orana_core::Timestamp;
+use orana_member::simulation::{Bug, has_bug};
 
 use super::error_ratio::Comparison;
 use super::transition::Transition;
@@ -197,7 +198,7 @@ pub(super) fn find_failure(rollout: &Rollout, now: Timestamp) -> Option<(Baselin
         );
         return Some((baseline, cause));
     }
-    if let Some(errors) = find_errors(rollout) {
+    if let Some(errors) = find_errors(rollout).filter(|_| !has_bug(Bug::BlindRollout)) {
         return Some(errors);
     }
     Checks(&rollout.canary_query).is_failing(now).then(|| {
