@@ -14,6 +14,7 @@ mod phase;
 mod plan;
 mod population;
 mod process;
+pub(crate) mod request_costs;
 mod result;
 mod target;
 mod testbed;

@@ -63,6 +63,8 @@ struct RunArguments {
 enum BenchCommand {
     /// Simulate thousands of Spring Cloud Alibaba processes: cold start, deployment, restart, failover and overload
     Applications(applications::ApplicationArguments),
+    /// Measure the server's CPU time for each kind of Nacos gRPC request, beside r-nacos and the server in NACOS_JAR
+    Requests(applications::request_costs::RequestArguments),
     /// Measure the server's memory per provider through each protocol
     Fleet {
         /// Register only a few providers, to check that the benchmark works
@@ -87,6 +89,10 @@ async fn main() -> Result<()> {
     match arguments.command {
         None => run(arguments.run).await,
         Some(BenchCommand::Applications(arguments)) => applications::run(&arguments).await.map(drop),
+        Some(BenchCommand::Requests(arguments)) => {
+            println!("{}", applications::request_costs::run(&arguments).await?);
+            Ok(())
+        }
         Some(BenchCommand::Fleet { tiny }) => {
             let size = if tiny { RunSize::Tiny } else { RunSize::Full };
             println!("{}", fleet::run(size).await?);

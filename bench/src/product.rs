@@ -12,6 +12,7 @@ mod process;
 pub(crate) mod zookeeper_servers;
 
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
@@ -69,7 +70,11 @@ pub(crate) fn orana_version() -> Result<String> {
 
 /// `orana server` with its defaults, apart from the ports. The caller adds the option `--nacos`.
 fn orana_command(zookeeper_address: SocketAddr) -> Result<Command> {
-    let mut command = Command::new(paths::orana_binary()?);
+    orana_command_of(&paths::orana_binary()?, zookeeper_address)
+}
+
+fn orana_command_of(binary: &Path, zookeeper_address: SocketAddr) -> Result<Command> {
+    let mut command = Command::new(binary);
     command.args(["server", "--data=data", "--eureka=off"]);
     command.arg(format!("--zookeeper={zookeeper_address}"));
     command.arg(format!("--http={}", ports::free_address()?));

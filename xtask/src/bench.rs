@@ -33,6 +33,8 @@ fn needs_rnacos(arguments: &[String]) -> bool {
     match arguments.first().map(String::as_str) {
         None => true,
         Some("-h" | "--help") => false,
+        Some("requests") => !arguments.iter().any(|argument| argument == "--without-peers"),
+        Some("applications") => arguments.iter().any(|argument| argument.ends_with("rnacos")),
         Some(first) => first.starts_with("nacos") || first.starts_with('-'),
     }
 }

@@ -5,8 +5,8 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Parser;
 use clap::builder::RangedU64ValueParser;
+use clap::{Parser, ValueEnum};
 
 use super::client::Patience;
 use super::phase::Phase;
@@ -47,6 +47,10 @@ pub(crate) struct ApplicationArguments {
     #[arg(last = true, value_name = "SERVER OPTIONS", conflicts_with = "nacos")]
     pub(super) server_options: Vec<String>,
 
+    /// Start and measure another product instead, without authentication
+    #[arg(long, conflicts_with_all = ["nacos", "orana", "members", "accounts", "server_options"])]
+    pub(super) peer: Option<NacosPeer>,
+
     /// Measure a running Nacos server instead. The run writes configs and instances to its namespace `public`
     #[arg(long, value_name = "IP:PORT,…", value_delimiter = ',')]
     pub(super) nacos: Vec<SocketAddrV4>,
@@ -56,6 +60,14 @@ pub(crate) struct ApplicationArguments {
     /// The password of that account
     #[arg(long, requires = "user")]
     pub(super) password: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(super) enum NacosPeer {
+    /// r-nacos
+    Rnacos,
+    /// The Java server in NACOS_JAR
+    Java,
 }
 
 impl ApplicationArguments {
@@ -81,7 +93,9 @@ impl ApplicationArguments {
     /// The title of the run's table.
     pub(super) fn describe(&self) -> String {
         let mut parts = vec![format!("Processes: {}", crate::report::grouped_digits(self.processes))];
-        if self.nacos.is_empty() {
+        if let Some(peer) = self.peer {
+            parts.push(format!("server: {peer:?}"));
+        } else if self.nacos.is_empty() {
             parts.push(format!("members: {}, accounts: {}", self.members, self.accounts));
         } else {
             parts.push(format!("server: {:?}", self.nacos));

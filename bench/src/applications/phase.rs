@@ -16,7 +16,7 @@ use super::result::{Figures, PhaseResult};
 use super::testbed::Testbed;
 
 /// The reason why some phases skip an external server.
-const NEEDS_OWN_SERVER: &str = "needs a server that the benchmark has started";
+const NEEDS_OWN_SERVER: &str = "needs an Orana cluster that the benchmark has started";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Phase {

@@ -1,17 +1,19 @@
-//! The server under test: an Orana cluster that the benchmark starts, or any Nacos server that is already running.
+//! The server under test: an Orana cluster or a peer that the benchmark starts, or any Nacos server that is already running.
 
 use std::net::SocketAddr;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 
-use super::arguments::ApplicationArguments;
+use super::arguments::{ApplicationArguments, NacosPeer};
 use super::client::Credentials;
 use super::plan::ServiceId;
 use crate::paths;
+use crate::product::nacos_server::{NacosProduct, NacosServer};
 use crate::product::orana_cluster::{OranaCluster, PASSWORD};
 
 pub(super) enum Target {
     Started(OranaCluster),
+    Peer(Box<NacosServer>),
     /// The HTTP addresses of its members. The benchmark can neither restart it nor see its CPU and memory.
     External(Vec<SocketAddr>),
 }
@@ -23,6 +25,14 @@ pub(super) struct Accounts(Vec<Credentials>);
 impl Target {
     /// Starts the server and creates its accounts, unless the arguments name a running one.
     pub(super) async fn prepare(arguments: &ApplicationArguments) -> Result<(Target, Accounts)> {
+        if let Some(peer) = arguments.peer {
+            let product = match peer {
+                NacosPeer::Rnacos => NacosProduct::Rnacos,
+                NacosPeer::Java => NacosProduct::java().context("set NACOS_JAR to the path of a nacos-server.jar")?,
+            };
+            let server = NacosServer::start_product(&product).await?;
+            return Ok((Target::Peer(Box::new(server)), Accounts(Vec::new())));
+        }
         if !arguments.nacos.is_empty() {
             let login = arguments.user.clone().zip(arguments.password.clone());
             let accounts = login.map(|(user, password)| Credentials { user, password });
@@ -47,6 +57,7 @@ impl Target {
     pub(super) fn addresses(&self) -> Vec<SocketAddr> {
         match self {
             Target::Started(cluster) => cluster.nacos_addresses(),
+            Target::Peer(server) => vec![server.address],
             Target::External(addresses) => addresses.clone(),
         }
     }
@@ -55,6 +66,7 @@ impl Target {
     pub(super) fn process_ids(&self) -> Vec<u32> {
         match self {
             Target::Started(cluster) => cluster.process_ids(),
+            Target::Peer(server) => Vec::from_iter(server.process.id()),
             Target::External(_) => Vec::new(),
         }
     }

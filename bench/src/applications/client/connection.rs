@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -15,6 +16,7 @@ use hyper::http::uri::{Authority, PathAndQuery, Scheme};
 use hyper::{Request, Uri};
 use orana_wire::nacos::setup::{ConnectionPurpose, ConnectionSetupRequest, ServerCheckRequest, ServerCheckResponse};
 use orana_wire::nacos::{NacosRequest, Payload, ResultStatus, acknowledge, decode_response};
+use parking_lot::Mutex;
 use serde::Serialize;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::AbortHandle;
@@ -35,6 +37,9 @@ const ABILITIES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An older server does not confirm the setup, so the Java client pauses instead.
 const SETUP_PAUSE: Duration = Duration::from_millis(100);
+
+/// The time that a JVM takes to acknowledge a push.
+const ACKNOWLEDGMENT_DELAY_MS: RangeInclusive<u64> = 9..=28;
 
 const UNARY_PATH: &str = "/Request/request";
 const STREAM_PATH: &str = "/BiRequestStream/requestBiStream";
@@ -65,7 +70,7 @@ pub(crate) struct ConnectionId(u64);
 /// The bidirectional stream on which the server sends its requests.
 pub(super) struct PushStream {
     context: Arc<ClientContext>,
-    outgoing: SendStream<Bytes>,
+    outgoing: Arc<Mutex<SendStream<Bytes>>>,
     /// A server may send the response headers only with its first push.
     response: ResponseFuture,
     incoming: Option<MessageReader>,
@@ -193,7 +198,7 @@ impl Connection {
         outgoing.send_data(message, false)?;
         let mut pushes = PushStream {
             context: Arc::clone(&self.context),
-            outgoing,
+            outgoing: Arc::new(Mutex::new(outgoing)),
             response,
             incoming: None,
         };
@@ -257,8 +262,13 @@ impl PushStream {
 
     pub(super) fn acknowledge(&mut self, kind: &str, request_id: &str) {
         if let Some(acknowledgment) = acknowledge(kind, request_id) {
-            // If the stream has failed, `next` reports it.
-            let _ = self.outgoing.send_data(frame(&acknowledgment), false);
+            let outgoing = Arc::clone(&self.outgoing);
+            // Ends after the delay.
+            tokio::spawn(async move {
+                sleep(Duration::from_millis(fastrand::u64(ACKNOWLEDGMENT_DELAY_MS))).await;
+                // If the stream has failed, `next` reports it.
+                let _ = outgoing.lock().send_data(frame(&acknowledgment), false);
+            });
         }
     }
 }
