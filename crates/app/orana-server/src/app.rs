@@ -335,13 +335,8 @@ fn accept_clients(
     let nacos_port = http_ports.iter().find(|port| port.protocol == ProtocolKind::Nacos);
     let nacos_listener = ports.nacos.map(ReservedSocket::listen).transpose()?;
     if let Some(port) = nacos_port {
-        let grpc = NacosGrpcListener::open(port.address, connected.nacos.grpc.clone());
-        let grpc = grpc.map_err(|source| ServerError::Bind {
-            key: "nacos",
-            address: port.address,
-            source,
-        })?;
-        port.site.grpc.get_or_init(|| grpc.connection_server());
+        let grpc = NacosGrpcListener::new(connected.nacos.grpc.clone());
+        port.site.grpc.get_or_init(|| grpc.server());
         let listener = ports.nacos_grpc.map(ReservedSocket::listen).transpose()?;
         grpc.spawn_tasks(listener, tasks, SHUTDOWN_TIMEOUT);
     }

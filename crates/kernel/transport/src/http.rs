@@ -25,7 +25,6 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use orana_access::{AccessControl, AccessDenied, ProtocolKind, Role};
 use orana_member::{MemberHandle, StartProgress};
-use orana_rpc::dubbo::ConnectionServer;
 use tokio::sync::watch;
 
 use crate::scheduler::RequestPriority;
@@ -85,7 +84,7 @@ pub struct HttpSite {
     /// The setting `http-prefix`.
     pub prefix: PathPrefix,
     /// Serves the gRPC calls on the port for Nacos clients, once the data is loaded.
-    pub grpc: OnceLock<ConnectionServer>,
+    pub grpc: OnceLock<Arc<crate::admission::GrpcServer>>,
     /// Only on the Nacos port. The HTTP port has `prefix` instead.
     pub nacos_context_path: Option<NacosContextPath>,
     /// Empty until the data is loaded.

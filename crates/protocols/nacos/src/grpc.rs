@@ -3,11 +3,11 @@
 //! acknowledgments. HTTP/2 is that of `orana-rpc`.
 //!
 //! ```text
-//!  RequestService ─▶ request ─▶ config_request, naming_request ─▶ catalog
-//!  StreamService  ─▶ ClientStream ◀─ PushQueue ◀─ Scheduler ◀─ ServiceTopic, listeners of the catalog
+//!  ClientChannel ─┬─▶ request ─▶ config_request, naming_request ─▶ catalog
+//!                 └─▶ ClientStream ◀─ PushQueue ◀─ Scheduler ◀─ ServiceTopic, listeners of the catalog
 //! ```
 //!
-//! Both methods of a client use one TCP connection, so its address identifies the client. The first instance
+//! Both methods of a client use one TCP connection, which identifies the client. The first instance
 //! that a connection registers gets a lease, which owns all of its ephemeral instances:
 //!
 //! ```text
@@ -16,6 +16,7 @@
 //!  the server stops     ─▶ the lease stays until the client has registered again
 //! ```
 
+mod channel;
 mod client_connection;
 mod client_stream;
 mod config_request;
@@ -30,7 +31,6 @@ mod push_queue;
 mod rebalancing;
 mod request;
 mod response;
-mod rpc_service;
 mod service_topic;
 mod service_topics;
 #[cfg(test)]
@@ -60,7 +60,7 @@ use service_topics::ServiceTopics;
 pub use listener::{NacosGrpcListener, grpc_address};
 pub(crate) use request::connection_id;
 #[cfg(test)]
-pub(crate) use request::origin_without_port;
+pub(crate) use tests::origin_without_port;
 
 /// What all connections share.
 pub struct NacosGrpcAdapter {

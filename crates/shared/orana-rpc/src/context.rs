@@ -4,7 +4,6 @@
 //! All code that runs within the call can access it, even if it only receives the arguments.
 
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -44,9 +43,6 @@ struct ContextInner {
     response_attachments: Mutex<Attachments>,
     /// The attachments for the head of a gRPC response. `None` for other protocols, and once the head is sent.
     response_headers: Mutex<Option<Attachments>>,
-    /// Whether the header `grpc-accept-encoding` of a supervised call names gzip.
-    accepts_gzip: AtomicBool,
-    has_framed_responses: AtomicBool,
 }
 
 impl Context {
@@ -57,8 +53,8 @@ impl Context {
     }
 
     /// Creates the context of a call over HTTP/2.
-    pub(crate) fn with_permit(invocation: Invocation, caller: SocketAddr, permit: Option<CallPermit>) -> Context {
-        let context = Context::build(invocation, Some(caller), None, permit);
+    pub(crate) fn over_http2(invocation: Invocation, caller: SocketAddr) -> Context {
+        let context = Context::build(invocation, Some(caller), None, None);
         *context.0.response_headers.lock() = Some(Attachments::new());
         context
     }
@@ -89,8 +85,6 @@ impl Context {
             attachments: OnceLock::new(),
             response_attachments: Mutex::default(),
             response_headers: Mutex::default(),
-            accepts_gzip: AtomicBool::new(false),
-            has_framed_responses: AtomicBool::new(false),
         }))
     }
 
@@ -143,27 +137,6 @@ impl Context {
             self.0.certificate_name.get_or_init(|| name);
         }
         self
-    }
-
-    pub(crate) fn set_accepts_gzip(&self, accepts_gzip: bool) {
-        self.0.accepts_gzip.store(accepts_gzip, Ordering::Relaxed);
-    }
-
-    /// Whether the caller on a [supervised](crate::supervision) connection can read messages that are compressed with gzip.
-    #[doc(hidden)]
-    pub fn accepts_gzip(&self) -> bool {
-        self.0.accepts_gzip.load(Ordering::Relaxed)
-    }
-
-    /// Declares that the response messages of this gRPC call already have their five-byte prefix. They are sent without
-    /// a copy, so that many calls can share one message. They may be compressed if [`Context::accepts_gzip`].
-    #[doc(hidden)]
-    pub fn use_framed_responses(&self) {
-        self.0.has_framed_responses.store(true, Ordering::Relaxed);
-    }
-
-    pub(crate) fn has_framed_responses(&self) -> bool {
-        self.0.has_framed_responses.load(Ordering::Relaxed)
     }
 
     /// The common name in the verified certificate of a caller over `dubbo://` or gRPC, if it has one.

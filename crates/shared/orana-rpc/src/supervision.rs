@@ -1,7 +1,7 @@
 //! Lets a program that accepts connections itself bound what they cost, over all of its ports. The server reports
 //! calls and buffered bytes, and obeys; it does not know the limits.
 //!
-//! See [`RpcServer::without_port`](crate::dubbo::RpcServer::without_port).
+//! See [`RpcServer::without_port`](crate::dubbo::RpcServer::without_port) and [`serve_direct`](crate::triple::serve_direct).
 
 use std::any::Any;
 use std::fmt::Debug;

@@ -6,6 +6,7 @@
 //!   server   detection ─▶ server_connection ─▶ request_handler {request, incoming_messages}
 //!            ─▶ request_task (shared with `dubbo://`) ─▶ response {outgoing_messages}
 //!            detection ─▶ http1_connection ─▶ plain_http (JSON, also over HTTP/2) ─▶ request_task
+//!   direct   direct_connection ─▶ direct_call ─▶ the program, without a service or a task
 //! ```
 //!
 //! # Methods
@@ -34,11 +35,15 @@ mod channel;
 mod client;
 mod compression;
 mod detection;
+mod direct_call;
+mod direct_connection;
 mod http1_connection;
+mod http2_connection;
 mod incoming_messages;
 mod invoker;
 mod message_format;
 mod outgoing_messages;
+mod own_wakeups;
 mod plain_http;
 #[cfg(feature = "protobuf-json")]
 mod protobuf_json;
@@ -54,5 +59,7 @@ mod write_timeout;
 pub(crate) use builtin::BuiltinServices;
 pub use client::TripleConnector;
 pub(crate) use detection::{ConnectionProtocol, detect_protocol};
+pub use direct_call::DirectCall;
+pub use direct_connection::{DirectLimits, in_own_task, serve_direct};
 pub(crate) use http1_connection::serve_http1;
 pub(crate) use server_connection::{HttpConnectionControl, serve_connection};

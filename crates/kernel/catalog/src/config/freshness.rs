@@ -22,7 +22,8 @@ impl Catalog {
         if !self.member.has_quorum() {
             return false;
         }
-        let caught_up = tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up()).await;
+        // Boxed, because the future of every Nacos request has room for this one.
+        let caught_up = Box::pin(tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up())).await;
         matches!(caught_up, Ok(Ok(())))
     }
 

@@ -88,6 +88,22 @@ impl ClientListener {
         self.port.address
     }
 
+    /// Like [`ClientListener::accept_until`], and then waits up to `limit` for the open connections to close.
+    pub async fn serve_until<F: Future<Output = ()> + Send>(
+        self,
+        stopping: watch::Receiver<bool>,
+        limit: Duration,
+        serve: impl Fn(OpenedConnection) -> F + Send + Sync + 'static,
+    ) {
+        let port = self.port.kind.setting();
+        let mut connections = self.accept_until(stopping, serve).await;
+        // A client may send a part of a request and then nothing.
+        let closed = async { while connections.join_next().await.is_some() {} };
+        if timeout(limit, closed).await.is_err() {
+            tracing::warn!(port, "some connections did not close in time; they are aborted");
+        }
+    }
+
     /// Passes connections to `serve` until the server stops. Returns the tasks of those that are still open.
     pub async fn accept_until<F: Future<Output = ()> + Send>(
         self,
@@ -305,7 +321,8 @@ async fn supervise<T>(
     outcome.ok()
 }
 
-async fn stopped(mut stopping: watch::Receiver<bool>) {
+/// Completes when the server stops.
+pub(crate) async fn stopped(mut stopping: watch::Receiver<bool>) {
     // An error means that the server has stopped, too.
     let _ = stopping.wait_for(|stop| *stop).await;
 }

@@ -76,7 +76,7 @@ impl AdmittedClient {
 }
 
 impl RequestPermit {
-    /// Applies `read` to the permit of the running call over gRPC or `dubbo://`, if there is one.
+    /// Applies `read` to the permit of the running call over `dubbo://`, if there is one.
     pub fn of_current_call<T>(read: impl FnOnce(&RequestPermit) -> T) -> Option<T> {
         orana_rpc::Context::current()?.permit().map(read)
     }

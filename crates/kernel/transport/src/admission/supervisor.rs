@@ -12,10 +12,12 @@ use orana_access::{AccessControl, ProtocolKind};
 use orana_core::BoxFuture;
 use orana_rpc::dubbo::ConnectionServer;
 use orana_rpc::supervision::{BufferClaim, CallPermit, ConnectionSupervisor, MessageDirection};
+use orana_rpc::triple::{DirectCall, DirectLimits, serve_direct};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::{AdmittedClient, ByteClaim, ClientListener, OpenedConnection};
+use super::listener::stopped;
+use super::{AdmittedClient, ByteClaim, ClientListener, OpenedConnection, RequestPermit};
 
 /// Serves a request over HTTP/2 that is no gRPC call.
 pub(crate) type PlainRequestHandler =
@@ -29,21 +31,40 @@ pub struct RpcSupervisor {
     plain: Option<PlainRequestHandler>,
 }
 
+/// Serves the gRPC calls of one connection. Each one comes with its place in the limits.
+pub type GrpcHandler = Box<dyn FnMut(DirectCall, Arc<RequestPermit>) -> BoxFuture<'static, ()> + Send>;
+
+/// What a protocol adapter serves over gRPC, on any port.
+pub struct GrpcServer {
+    /// Those of each connection.
+    pub limits: DirectLimits,
+    /// Called for each new connection.
+    pub connect: Box<dyn Fn(&OpenedConnection) -> GrpcHandler + Send + Sync>,
+    /// Becomes true when the clients must start no more calls.
+    pub closing: watch::Receiver<bool>,
+}
+
 impl RpcSupervisor {
     /// Serves a gRPC client. Without `plain`, other requests are rejected.
     pub fn serve_grpc(
-        server: &ConnectionServer,
+        server: &GrpcServer,
         connection: OpenedConnection,
         plain: Option<PlainRequestHandler>,
-    ) -> impl Future<Output = ()> + Send + use<> {
+    ) -> BoxFuture<'static, ()> {
+        let mut handler = (server.connect)(&connection);
+        let serve = move |call: DirectCall| match call.permit().clone().downcast() {
+            Ok(permit) => handler(call, permit),
+            Err(_) => unreachable!("`admit_call` returns a `RequestPermit`"),
+        };
         let OpenedConnection { stream, client, .. } = connection;
         let peer = client.route().client;
-        let supervisor = RpcSupervisor {
+        let supervisor = Arc::new(RpcSupervisor {
             client,
             has_role: false,
             plain,
-        };
-        server.serve_grpc(stream, peer, Arc::new(supervisor))
+        });
+        let closing = Box::pin(stopped(server.closing.clone()));
+        serve_direct(stream, peer, server.limits, supervisor, closing, serve)
     }
 
     /// Serves the `dubbo://` clients of a port until the server stops. Returns the tasks of the open connections.

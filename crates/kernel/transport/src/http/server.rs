@@ -12,12 +12,11 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use orana_core::BoxFuture;
-use tokio::sync::watch;
 
 use super::handler::ConnectionHandler;
 use super::stream::HttpStream;
 use super::{HttpSite, beside_grpc};
-use crate::admission::{ClientListener, OpenedConnection, PlainRequestHandler, RpcSupervisor};
+use crate::admission::{ClientListener, OpenedConnection, PlainRequestHandler, RpcSupervisor, stopped};
 
 /// Maximum size of the head of a request. Nacos clients put metadata into the query.
 const MAX_HEAD_BYTES: usize = 96 << 10;
@@ -27,16 +26,9 @@ const WINDOW_BYTES: u32 = 256 << 10;
 /// Serves requests until the server stops, then waits up to `timeout` for the connections to close.
 #[inline(never)]
 pub fn serve(listener: ClientListener, site: Arc<HttpSite>, timeout: Duration) -> BoxFuture<'static, ()> {
-    Box::pin(async move {
-        let stopping = site.stopping.clone();
-        let serve = move |connection| serve_connection(connection, site.clone());
-        let mut connections = listener.accept_until(stopping, serve).await;
-        // A client may send a part of a request and then nothing.
-        let closed = async { while connections.join_next().await.is_some() {} };
-        if tokio::time::timeout(timeout, closed).await.is_err() {
-            tracing::warn!("some HTTP connections did not close in time; they are aborted");
-        }
-    })
+    let stopping = site.stopping.clone();
+    let serve = move |connection| serve_connection(connection, site.clone());
+    Box::pin(listener.serve_until(stopping, timeout, serve))
 }
 
 async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {
@@ -48,7 +40,7 @@ async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {
     {
         let plain: PlainRequestHandler =
             Box::new(move |request, respond| Box::pin(beside_grpc::serve(handler.clone(), request, respond)));
-        return Box::pin(RpcSupervisor::serve_grpc(grpc, connection, Some(plain))).await;
+        return RpcSupervisor::serve_grpc(grpc, connection, Some(plain)).await;
     }
     let stream = HttpStream::new(connection.stream, client.claim_received(), handler.progress.clone());
     let service = service_fn(move |request: Request<Incoming>| {
@@ -76,9 +68,4 @@ async fn serve_connection(connection: OpenedConnection, site: Arc<HttpSite>) {
     if let Err(error) = served {
         tracing::debug!(client = %client.route().client, %error, "HTTP connection failed");
     }
-}
-
-async fn stopped(mut stopping: watch::Receiver<bool>) {
-    // An error means that the server has stopped, too.
-    let _ = stopping.wait_for(|stopping| *stopping).await;
 }

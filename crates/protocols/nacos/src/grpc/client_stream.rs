@@ -1,7 +1,7 @@
 //! The stream of one client. Sends the requests of the server, and receives setup and acknowledgments. The
 //! connection counts as open as long as this stream exists.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -13,7 +13,7 @@ use orana_core::{GrpcStatus, MessageStream, RpcError};
 use orana_wire::nacos::{ClientMessage, Payload};
 use tokio::time::Sleep;
 
-use super::NacosGrpcAdapter;
+use super::channel::ClientChannel;
 use super::client_connection::ClientConnection;
 use super::push_queue::{Push, PushQueue};
 use super::response::AcceptedEncoding;
@@ -23,8 +23,7 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Both directions of the stream. Its messages for the client have their gRPC prefix.
 pub(super) struct ClientStream {
-    adapter: Arc<NacosGrpcAdapter>,
-    peer: SocketAddr,
+    channel: Arc<ClientChannel>,
     /// The trusted proxy through which the connection has come.
     proxy: Option<IpAddr>,
     messages: MessageStream,
@@ -40,16 +39,14 @@ enum StreamState {
 
 impl ClientStream {
     pub(super) fn new(
-        adapter: Arc<NacosGrpcAdapter>,
-        peer: SocketAddr,
+        channel: Arc<ClientChannel>,
         proxy: Option<IpAddr>,
         encoding: AcceptedEncoding,
         messages: MessageStream,
     ) -> ClientStream {
         ClientStream {
-            pushes: Arc::new(PushQueue::new(adapter.traffic.clone(), encoding)),
-            adapter,
-            peer,
+            pushes: Arc::new(PushQueue::new(channel.adapter.traffic.clone(), encoding)),
+            channel,
             proxy,
             messages,
             state: StreamState::New(Box::pin(tokio::time::sleep(SETUP_TIMEOUT))),
@@ -62,13 +59,13 @@ impl ClientStream {
         let (message, payload) = match read {
             Ok(read) => read,
             Err(error) => {
-                tracing::debug!(peer = %self.peer, %error, "a message of a Nacos client cannot be read");
+                tracing::debug!(peer = %self.channel.peer, %error, "a message of a Nacos client cannot be read");
                 return false;
             }
         };
         match (message, &self.state) {
             (ClientMessage::Setup(setup), StreamState::New(_)) => {
-                if self.adapter.connections.is_stopping() || self.adapter.member.removal().is_some() {
+                if self.channel.adapter.connections.is_stopping() || self.channel.adapter.member.removal().is_some() {
                     return false;
                 }
                 if setup.expects_abilities {
@@ -76,15 +73,16 @@ impl ClientStream {
                 }
                 let address = payload.metadata.map(|metadata| metadata.client_ip).unwrap_or_default();
                 let connection = ClientConnection::new(
-                    &self.adapter,
-                    self.peer,
+                    &self.channel.adapter,
+                    self.channel.peer,
                     self.proxy,
                     &address,
                     setup,
                     self.pushes.clone(),
                 );
-                tracing::debug!(peer = %self.peer, client = connection.setup.client_version, "a Nacos client has connected");
-                self.adapter.connections.insert(connection.clone());
+                tracing::debug!(peer = %self.channel.peer, client = connection.setup.client_version, "a Nacos client has connected");
+                self.channel.adapter.connections.insert(connection.clone());
+                *self.channel.connection.lock() = Some(connection.clone());
                 self.state = StreamState::Open(connection);
             }
             (ClientMessage::Acknowledgement { request_id, is_success }, StreamState::Open(connection)) => {
@@ -137,12 +135,16 @@ fn closed() -> Poll<Option<Result<Bytes, RpcError>>> {
 impl Drop for ClientStream {
     fn drop(&mut self) {
         if let StreamState::Open(connection) = &self.state {
+            // A later stream of the same channel may have replaced this one.
+            let is_own = |current: &mut Arc<ClientConnection>| Arc::ptr_eq(current, connection);
+            self.channel.connection.lock().take_if(is_own);
             if let Some(lease) = connection.lease() {
-                self.adapter
+                self.channel
+                    .adapter
                     .catalog
                     .record_closed_connection(lease, connection.fingerprint());
             }
-            self.adapter.connections.remove(connection);
+            self.channel.adapter.connections.remove(connection);
         }
     }
 }

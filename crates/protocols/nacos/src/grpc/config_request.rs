@@ -60,8 +60,9 @@ pub(super) async fn respond(
 ) -> Result<Payload, Box<ClientRequest>> {
     Ok(match request {
         ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag).await,
-        ClientRequest::PublishConfig(publication) => done(context, publish(context, *publication).await),
-        ClientRequest::RemoveConfig { key, tag } => done(context, remove(context, &key, tag).await),
+        // Boxed, so that the futures of cheap reads stay small.
+        ClientRequest::PublishConfig(publication) => done(context, Box::pin(publish(context, *publication)).await),
+        ClientRequest::RemoveConfig { key, tag } => done(context, Box::pin(remove(context, &key, tag)).await),
         ClientRequest::ListenToConfigs { listen: true, contexts } => listen(context, contexts).await,
         ClientRequest::ListenToConfigs { contexts, .. } => {
             for listened in contexts {

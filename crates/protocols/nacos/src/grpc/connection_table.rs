@@ -38,10 +38,6 @@ impl ConnectionTable {
         }
     }
 
-    pub(super) fn get(&self, peer: SocketAddr) -> Option<Arc<ClientConnection>> {
-        self.connections.lock().get(&peer).cloned()
-    }
-
     /// The connection has ended.
     pub(super) fn remove(&self, connection: &Arc<ClientConnection>) {
         let mut connections = self.connections.lock();

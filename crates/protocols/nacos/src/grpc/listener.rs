@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_member::supervisor::Supervisor;
-use orana_rpc::ExportGuard;
-use orana_rpc::dubbo::{ConnectionServer, RpcServer, ServerOptions};
-use orana_transport::admission::{ClientListener, RpcSupervisor};
+use orana_rpc::triple::DirectLimits;
+use orana_transport::admission::{ClientListener, GrpcServer, RpcSupervisor};
 use orana_wire::nacos::MAX_MESSAGE_BYTES;
 use tokio::sync::watch;
 
 use super::NacosGrpcAdapter;
-use super::rpc_service::{RequestService, StreamService, service_url};
+use super::channel::ClientChannel;
 
 /// Space for the headers of a message beside its body.
 const HEADER_BYTES: usize = 64 << 10;
@@ -39,42 +38,38 @@ pub fn grpc_address(http: SocketAddr) -> io::Result<SocketAddr> {
     Ok(SocketAddr::new(http.ip(), port))
 }
 
-/// The exported services.
+/// Serves the gRPC connections of all ports.
 pub struct NacosGrpcListener {
-    server: RpcServer,
-    _exported: [ExportGuard; 2],
+    server: Arc<GrpcServer>,
+    closing: watch::Sender<bool>,
     adapter: Arc<NacosGrpcAdapter>,
 }
 
 impl NacosGrpcListener {
-    /// Exports the services. `address` is that of the port `nacos`.
-    pub fn open(address: SocketAddr, adapter: Arc<NacosGrpcAdapter>) -> io::Result<NacosGrpcListener> {
-        let mut options = ServerOptions::default();
-        options.http = true;
-        // The admission bounds the calls.
-        options.max_calls = usize::MAX;
-        options.max_payload = MAX_MESSAGE_BYTES + HEADER_BYTES;
-        options.max_queued_bytes = 2 * options.max_payload;
-        options.idle_timeout = IDLE_TIMEOUT;
-        let server = RpcServer::without_port(address, options)?;
-        let port = server.local_addr().port();
-        let requests = Arc::new(RequestService::new(adapter.clone()));
-        let streams = Arc::new(StreamService::new(adapter.clone()));
-        let exported = [
-            server.serve(service_url(&*requests, port), requests),
-            server.serve(service_url(&*streams, port), streams),
-        ];
-        let [requests, streams] = exported.map(|exported| exported.map_err(io::Error::other));
-        Ok(NacosGrpcListener {
+    /// Accepts no connection before [`NacosGrpcListener::spawn_tasks`].
+    pub fn new(adapter: Arc<NacosGrpcAdapter>) -> NacosGrpcListener {
+        let max_message_bytes = MAX_MESSAGE_BYTES + HEADER_BYTES;
+        let closing = watch::Sender::new(false);
+        let served = adapter.clone();
+        let server = Arc::new(GrpcServer {
+            limits: DirectLimits {
+                max_message_bytes,
+                max_queued_bytes: 2 * max_message_bytes,
+                idle_timeout: IDLE_TIMEOUT,
+            },
+            connect: Box::new(move |opened| ClientChannel::open(served.clone(), opened)),
+            closing: closing.subscribe(),
+        });
+        NacosGrpcListener {
             server,
-            _exported: [requests?, streams?],
+            closing,
             adapter,
-        })
+        }
     }
 
     /// Serves the connections of other ports.
-    pub fn connection_server(&self) -> ConnectionServer {
-        self.server.connection_server()
+    pub fn server(&self) -> Arc<GrpcServer> {
+        self.server.clone()
     }
 
     /// Serves until `tasks` stops, then closes all connections within about `timeout`. `listener` is the
@@ -95,16 +90,21 @@ impl NacosGrpcListener {
     }
 
     async fn run(self, listener: Option<ClientListener>, stopping: watch::Receiver<bool>, timeout: Duration) {
-        let server = self.connection_server();
+        let server = self.server();
         let serve = move |connection| RpcSupervisor::serve_grpc(&server, connection, None);
-        let accepting = async { Some(listener?.accept_until(stopping.clone(), serve).await) };
-        let (_connections, ()) = tokio::join!(accepting, self.disconnect_at_shutdown(stopping.clone()));
-        self.server.stop(timeout).await;
+        let serving = async {
+            if let Some(listener) = listener {
+                listener.serve_until(stopping.clone(), timeout, serve).await;
+            }
+        };
+        tokio::join!(serving, self.disconnect_at_shutdown(stopping.clone()));
     }
 
     async fn disconnect_at_shutdown(&self, mut stopping: watch::Receiver<bool>) {
         // An error means that the server has stopped, too.
         let _ = stopping.wait_for(|stop| *stop).await;
+        // In this order, because a client that left before the first step would lose its instances.
         self.adapter.connections.stop();
+        self.closing.send_replace(true);
     }
 }

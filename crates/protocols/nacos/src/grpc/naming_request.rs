@@ -71,7 +71,15 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
             instances,
             is_persistent,
         } => {
-            let changed = change_instances(context, &service, operation, &instances, is_persistent).await;
+            // Boxed, so that the futures of cheap reads stay small.
+            let changed = Box::pin(change_instances(
+                context,
+                &service,
+                operation,
+                &instances,
+                is_persistent,
+            ))
+            .await;
             changed.map(|()| encode_success(kind, ChangedInstances { operation }).into())
         }
         ClientRequest::QueryService {
@@ -84,7 +92,9 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
             clusters,
             subscribe,
         } => change_subscription(context, &service, clusters, subscribe),
-        ClientRequest::ListServices { service, page, size } => list_services(context, &service, page, size).await,
+        ClientRequest::ListServices { service, page, size } => {
+            Box::pin(list_services(context, &service, page, size)).await
+        }
         _ => Ok(encode_success(kind, NoFields {}).into()),
     };
     result.unwrap_or_else(|failure| encode_failure(kind, FAILURE, failure.code, &failure.message).into())
@@ -147,7 +157,7 @@ async fn change_instances(
     let earlier_writes = connection.lease.begin_write();
     if operation == RegisterOp::DeregisterInstance {
         for instance in instances {
-            // Boxed, so that the futures of all other requests stay small.
+            // Boxed, so that the future of a registration stays small.
             Box::pin(deregister(context, &service, instance)).await?;
         }
         connection.lease.settle_write();

@@ -3,11 +3,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use orana_access::{AccessDenied, Caller, ClientOrigin, ProtocolKind, Role};
+use orana_access::{AccessDenied, Caller, ClientOrigin, Role};
 use orana_catalog::ConfigClient;
 use orana_core::registry::CLUSTER_ID_HEADER;
 use orana_member::panic_policy::isolate_future;
-use orana_transport::admission::{RequestPermit, is_loopback};
 use orana_transport::http::NacosCredentials;
 use orana_transport::scheduler::{MIN_REJECTION_TIME, Overloaded, RequestPriority, RunningWrite, Scheduler};
 use orana_wire::nacos::naming::RegisterOp;
@@ -16,6 +15,7 @@ use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload};
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
+use super::channel::ClientChannel;
 use super::client_connection::ClientConnection;
 use super::response::Response;
 use super::{NacosGrpcAdapter, config_request, fuzzy_watch, naming_request};
@@ -56,8 +56,9 @@ pub(crate) fn connection_id(peer: SocketAddr) -> String {
     format!("{}_{}", peer.ip().to_canonical(), peer.port())
 }
 
-/// Answers a request of the client at `peer`.
-pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Response {
+/// Answers a request. Behind a trusted proxy, each request of a channel can have another `origin`.
+pub(super) async fn respond(channel: &ClientChannel, origin: ClientOrigin, payload: &Payload) -> Response {
+    let adapter = &channel.adapter;
     let error = |code, message: &str| Response::from(encode_failure("ErrorResponse", FAILURE, code, message));
     let response_kind = ClientRequest::response_kind(payload.kind());
     if let Some(removal) = adapter.member.removal() {
@@ -66,7 +67,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
     let request = match ClientRequest::read(payload) {
         Ok(ClientRequest::ServerCheck) => {
             let fields = ServerCheck {
-                connection_id: connection_id(peer),
+                connection_id: connection_id(channel.peer),
                 support_ability_negotiation: true,
             };
             let mut response = encode_success("ServerCheckResponse", fields);
@@ -79,7 +80,7 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
         Err(unknown @ ClientRequestError::UnknownKind(_)) => return error(NO_HANDLER, &unknown.to_string()),
         request => request,
     };
-    let Some(connection) = adapter.connections.get(peer) else {
+    let Some(connection) = channel.connection.lock().clone() else {
         return error(UNREGISTERED, "Connection is unregistered.");
     };
     connection.hear();
@@ -88,10 +89,13 @@ pub(super) async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, p
         Ok(request) => request,
         Err(invalid) => return encode_failure(response_kind, FAILURE, BAD_REQUEST, &invalid.to_string()).into(),
     };
-    let caller = match admit(adapter, &connection, payload, &request).await {
+    let caller = match admit(channel, origin, payload, &request).await {
         Ok(caller) => caller,
         Err(denial) => return refuse(&connection, &request, response_kind, &denial).into(),
     };
+    if caller.account().is_some() {
+        *connection.caller.lock() = Some(caller.clone());
+    }
     // After the login, so that strangers take no place in a queue.
     let _running_write = match wait_for_turn(&adapter.scheduler, &connection, &request).await {
         Ok(running_write) => running_write,
@@ -221,35 +225,29 @@ fn only_reads(request: &ClientRequest) -> bool {
 
 /// Authenticates a request and checks its role. The handlers check the scopes.
 async fn admit(
-    adapter: &NacosGrpcAdapter,
-    connection: &ClientConnection,
+    channel: &ClientChannel,
+    mut origin: ClientOrigin,
     payload: &Payload,
     request: &ClientRequest,
 ) -> Result<Caller, AccessDenied> {
-    let access = &adapter.access;
-    let origin = RequestPermit::of_current_call(|permit| permit.route.origin(ProtocolKind::Nacos));
-    let mut origin = origin.unwrap_or_else(|| origin_without_port(connection.peer));
+    let access = &channel.adapter.access;
     let headers = payload.metadata.iter().flat_map(|metadata| &metadata.headers);
     let found = NacosCredentials::from_headers(headers.map(|(name, value)| (name.as_str(), value.as_bytes())));
     // Clients can log in over HTTPS and still use plain gRPC, so a token is accepted wherever such a login is
     // possible. A password gets no such exception.
-    origin.is_encrypted |= found.has_token() && adapter.offers_tls;
+    origin.is_encrypted |= found.has_token() && channel.adapter.offers_tls;
     let credentials = found.select();
     let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
-        Some(credentials) => access.authenticate(origin, credentials).await?,
-        None => {
-            let certificate = orana_rpc::Context::current().and_then(|call| call.certificate_name().cloned());
-            access.identify(origin, certificate.as_deref())
-        }
+        Some(credentials) => Box::pin(access.authenticate(origin, credentials)).await?,
+        None => access.identify(origin, channel.certificate_name.as_deref()),
     };
     if only_reads(request) {
         caller.require(Role::Reader, "read", "gRPC")?;
     } else {
         caller.require(Role::Client, "write", "gRPC")?;
     }
-    RequestPermit::of_current_call(|permit| permit.client.note_login());
-    if caller.account().is_some() {
-        *connection.caller.lock() = Some(caller.clone());
+    if let Some(client) = &channel.admitted {
+        client.note_login();
     }
     Ok(caller)
 }
@@ -261,15 +259,4 @@ fn header(payload: &Payload, wanted: &str) -> String {
         .find(|(name, _)| name.eq_ignore_ascii_case(wanted))
         .map(|(_, value)| value.clone())
         .unwrap_or_default()
-}
-
-/// The origin of a request that did not pass through a client port, which happens only in tests.
-pub(crate) fn origin_without_port(peer: SocketAddr) -> ClientOrigin {
-    ClientOrigin {
-        protocol: ProtocolKind::Nacos,
-        address: peer.ip(),
-        is_loopback_port: is_loopback(peer),
-        is_encrypted: false,
-        is_proxied: false,
-    }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, stream};
-use orana_access::AccessPolicy;
+use orana_access::{AccessPolicy, ClientOrigin, ProtocolKind};
 use orana_catalog::SubscriberSource;
 use orana_core::MessageStream;
 use orana_transport::scheduler::Scheduler;
@@ -27,6 +27,7 @@ use orana_wire::nacos::{
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use super::channel::ClientChannel;
 use super::client_stream::ClientStream;
 use super::response::{AcceptedEncoding, unframe};
 use super::{NacosGrpcAdapter, request};
@@ -46,23 +47,30 @@ async fn adapter_with(dir: &Path, policy: AccessPolicy) -> Arc<NacosGrpcAdapter>
     NacosGrpcAdapter::new(catalog, false, access, naming, scheduler)
 }
 
-async fn respond(adapter: &Arc<NacosGrpcAdapter>, peer: SocketAddr, payload: &Payload) -> Payload {
-    unframe(
-        &request::respond(adapter, peer, payload)
-            .await
-            .frame(AcceptedEncoding::Gzip),
-    )
+/// The origin of a request that did not pass through a client port.
+pub(crate) fn origin_without_port(peer: SocketAddr) -> ClientOrigin {
+    ClientOrigin {
+        protocol: ProtocolKind::Nacos,
+        address: peer.ip(),
+        is_loopback_port: peer.ip().is_loopback(),
+        is_encrypted: false,
+        is_proxied: false,
+    }
+}
+
+async fn respond(channel: &ClientChannel, payload: &Payload) -> Payload {
+    let response = request::respond(channel, origin_without_port(channel.peer), payload).await;
+    unframe(&response.frame(AcceptedEncoding::Gzip))
 }
 
 fn caller(adapter: &NacosGrpcAdapter) -> orana_access::Caller {
     let peer = SocketAddr::from(([127, 0, 0, 1], 1));
-    adapter.access.anonymous(request::origin_without_port(peer))
+    adapter.access.anonymous(origin_without_port(peer))
 }
 
 /// A client with its connection.
 struct TestClient {
-    adapter: Arc<NacosGrpcAdapter>,
-    peer: SocketAddr,
+    channel: Arc<ClientChannel>,
     messages: mpsc::UnboundedSender<Bytes>,
     stream: ClientStream,
 }
@@ -84,11 +92,10 @@ impl TestClient {
         let received = stream::unfold(received, async |mut received| {
             Some((Ok(received.recv().await?), received))
         });
-        let stream = ClientStream::new(adapter.clone(), peer, None, encoding, MessageStream::new(received));
-        let adapter = adapter.clone();
+        let channel = Arc::new(ClientChannel::new(adapter.clone(), peer));
+        let stream = ClientStream::new(channel.clone(), None, encoding, MessageStream::new(received));
         let mut client = TestClient {
-            adapter,
-            peer,
+            channel,
             messages,
             stream,
         };
@@ -155,7 +162,7 @@ impl TestClient {
 
     async fn call<R: NacosRequest>(&self, request: R) -> Result<R::Response, ResponseError> {
         let payload = encode_request(&request, HashMap::new()).expect("JSON");
-        decode_response(&respond(&self.adapter, self.peer, &payload).await)
+        decode_response(&respond(&self.channel, &payload).await)
     }
 
     async fn register(&self, port: u16) {
@@ -190,7 +197,7 @@ async fn only_connected_clients_are_answered() {
     let adapter = adapter(dir.path()).await;
     let mut client = TestClient::connect(&adapter, 1).await;
     client.call(HealthCheckRequest {}).await.expect("the client is known");
-    client.peer.set_port(2);
+    client.channel = Arc::new(ClientChannel::new(adapter.clone(), client.channel.peer));
     client
         .call(ServerCheckRequest {})
         .await
@@ -198,7 +205,7 @@ async fn only_connected_clients_are_answered() {
     let rejected = client.call(HealthCheckRequest {}).await;
     assert!(matches!(rejected, Err(ResponseError::Rejected { code: 301, .. })));
     let unknown = Payload::new("LockOperationRequest", "{}", HashMap::new());
-    let response = respond(&adapter, client.peer, &unknown).await;
+    let response = respond(&client.channel, &unknown).await;
     assert_eq!(response.kind(), "ErrorResponse");
     assert!(std::str::from_utf8(response.body()).is_ok_and(|body| body.contains("302")));
 }
@@ -277,7 +284,7 @@ async fn a_repeated_registration_costs_no_write_unless_an_earlier_one_may_still_
     provider.register(8080).await;
     assert_eq!(adapter.catalog.revision(), revision);
 
-    let connection = adapter.connections.get(provider.peer).expect("connected");
+    let connection = provider.channel.connection.lock().clone().expect("connected");
     connection.lease.begin_write();
     provider.register(8080).await;
     assert!(adapter.catalog.revision() > revision);
@@ -313,9 +320,9 @@ async fn an_overloaded_server_sheds_only_what_the_client_retries_and_never_a_hea
         (9_000, &go, &register, "InstanceResponse", 0),
     ] {
         adapter.scheduler.set_delay(Duration::from_millis(delay_ms));
-        let response = respond(&adapter, client.peer, request).await;
+        let response = respond(&client.channel, request).await;
         let body: serde_json::Value = serde_json::from_slice(response.body()).expect("JSON");
-        let case = format!("{} of {} after {delay_ms} ms", request.kind(), client.peer);
+        let case = format!("{} of {} after {delay_ms} ms", request.kind(), client.channel.peer);
         assert_eq!((response.kind(), &body["errorCode"]), (kind, &code.into()), "{case}");
         assert_eq!(
             body.get("serviceInfo").is_some(),
@@ -373,11 +380,11 @@ async fn fuzzy_watches_have_limits_and_a_cancelled_one_is_silent() {
             .register(&caller(&adapter), &service, Instance::new("h", 1, BTreeMap::new()))
             .await
     };
-    let peer = client.peer;
+    let channel = client.channel.clone();
     let watch = async |pattern: &str, watch_type: &str| {
         let body = serde_json::json!({"groupKeyPattern": pattern, "watchType": watch_type, "initializing": true});
         let payload = Payload::new("NamingFuzzyWatchRequest", body.to_string(), HashMap::new());
-        let response = respond(&adapter, peer, &payload).await;
+        let response = respond(&channel, &payload).await;
         serde_json::from_slice::<serde_json::Value>(response.body()).expect("JSON")["errorCode"].take()
     };
     let mut sent = || {
@@ -490,7 +497,7 @@ async fn every_kind_of_request_needs_a_user() {
                 body.to_string().into_bytes(),
                 [(name.to_owned(), value.to_owned())].into(),
             );
-            let response = respond(&adapter, client.peer, &payload).await;
+            let response = respond(&client.channel, &payload).await;
             assert_ne!(response.kind(), "ErrorResponse", "the client would not log in again");
             let response = response.write();
             let response = String::from_utf8_lossy(&response);

@@ -8,10 +8,9 @@ use orana_tls::AcceptedStream;
 use super::server::ServerState;
 use super::server_connection::ServerConnection;
 use crate::supervision::ConnectionSupervisor;
-use crate::triple;
 
-/// The services of an [`RpcServer`](super::RpcServer), for single connections. Each method returns when its
-/// connection and its calls have ended.
+/// The services of an [`RpcServer`](super::RpcServer), for single connections. A future ends with its
+/// connection and the calls of that.
 #[derive(Clone)]
 pub struct ConnectionServer(pub(super) Arc<ServerState>);
 
@@ -24,15 +23,5 @@ impl ConnectionServer {
         supervisor: Arc<dyn ConnectionSupervisor>,
     ) -> impl Future<Output = ()> + Send + use<> {
         ServerConnection::new(Arc::clone(&self.0), stream, peer).supervised_by(supervisor)
-    }
-
-    /// Serves gRPC to the caller at `peer`. Other requests go to the supervisor.
-    pub fn serve_grpc(
-        &self,
-        stream: AcceptedStream,
-        peer: SocketAddr,
-        supervisor: Arc<dyn ConnectionSupervisor>,
-    ) -> impl Future<Output = ()> + Send + use<> {
-        triple::serve_connection(Arc::clone(&self.0), stream, peer, Some(supervisor))
     }
 }

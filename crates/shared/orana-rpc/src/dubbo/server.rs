@@ -419,7 +419,7 @@ async fn serve_encrypted(shared: Arc<ServerState>, tls: Arc<TlsPolicy>, socket: 
     // On the heap, because the handshake would enlarge the state of each open connection.
     match Box::pin(tls.accept_protocols(socket, protocols)).await {
         Ok(stream) => match stream.application_protocol() {
-            Some(b"h2") => triple::serve_connection(shared, stream, peer, None).await,
+            Some(b"h2") => triple::serve_connection(shared, stream, peer).await,
             Some(_) => triple::serve_http1(shared, stream, peer).await,
             // The Triple client of Dubbo Java names no protocol in its handshake.
             None if shared.options.http => serve_detected(shared, stream, peer).await,
@@ -449,7 +449,7 @@ async fn serve_detected(shared: Arc<ServerState>, mut socket: AcceptedStream, pe
     let state = Arc::clone(&shared);
     let connection: orana_core::BoxFuture<'_, ()> = match protocol.unwrap_or(ConnectionProtocol::Dubbo) {
         ConnectionProtocol::Dubbo => Box::pin(ServerConnection::new(state, socket, peer)),
-        ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer, None)),
+        ConnectionProtocol::Http2 => Box::pin(triple::serve_connection(state, socket, peer)),
         ConnectionProtocol::Http1 => Box::pin(triple::serve_http1(state, socket, peer)),
     };
     shared.remove_connection(id);

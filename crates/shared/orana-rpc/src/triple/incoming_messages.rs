@@ -31,7 +31,7 @@ pub(super) struct ReceiveBudget {
     used: Arc<AtomicUsize>,
     limit: usize,
     /// The call that uses this clone, if a supervisor counts its bytes, too.
-    pub(super) supervised: Option<SupervisedCall>,
+    supervised: Option<SupervisedCall>,
 }
 
 /// The part that one stream uses.
@@ -136,9 +136,9 @@ impl ReceiveBudget {
     }
 
     /// The same budget, for one call.
-    pub(super) fn for_call(&self, supervised: Option<SupervisedCall>) -> ReceiveBudget {
+    pub(super) fn for_call(&self, supervised: SupervisedCall) -> ReceiveBudget {
         ReceiveBudget {
-            supervised,
+            supervised: Some(supervised),
             ..self.clone()
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::stream;
@@ -74,20 +74,12 @@ impl RequestHead {
             let message = format!("invalid token for service `{service}`");
             return Err(RpcError::from_status(GrpcStatus::PERMISSION_DENIED, message));
         }
-        let compression = header("grpc-encoding").unwrap_or_default();
-        let compression = MessageEncoding::from_name(compression)
-            .ok_or_else(|| unimplemented(format!("encoding `{compression}` is not supported; use `gzip`")))?;
-        let timeout = header("grpc-timeout").and_then(triple::parse_timeout);
-        let timeout = timeout.or_else(|| {
-            let millis = header("tri-service-timeout")?.trim().parse().ok()?;
-            Some(std::time::Duration::from_millis(millis))
-        });
         Ok(RequestHead {
             export,
             method: method.into(),
             attachments,
-            deadline: timeout.and_then(|timeout| arrived.checked_add(timeout)),
-            compression,
+            deadline: read_timeout(&parts.headers).and_then(|timeout| arrived.checked_add(timeout)),
+            compression: read_compression(&parts.headers)?,
         })
     }
 
@@ -180,6 +172,24 @@ impl RequestHead {
     }
 }
 
+/// The encoding of the compressed messages of a request.
+pub(super) fn read_compression(headers: &HeaderMap) -> Result<MessageEncoding, RpcError> {
+    let name = header_text(headers, "grpc-encoding").unwrap_or_default();
+    MessageEncoding::from_name(name).ok_or_else(|| {
+        let message = format!("encoding `{name}` is not supported; use `gzip`");
+        RpcError::from_status(GrpcStatus::UNIMPLEMENTED, message)
+    })
+}
+
+/// The time that the caller waits, if it says so.
+pub(super) fn read_timeout(headers: &HeaderMap) -> Option<Duration> {
+    let timeout = header_text(headers, "grpc-timeout").and_then(triple::parse_timeout);
+    timeout.or_else(|| {
+        let millis = header_text(headers, "tri-service-timeout")?.trim().parse().ok()?;
+        Some(Duration::from_millis(millis))
+    })
+}
+
 /// The attachments among the headers of a message.
 pub(super) fn read_attachments(headers: &HeaderMap) -> Attachments {
     let headers = headers.iter();
@@ -194,7 +204,7 @@ pub(super) fn header_text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a 
 }
 
 /// The request messages as the service reads them.
-fn request_stream(messages: IncomingMessages, encoding: ValueEncoding) -> MessageStream {
+pub(super) fn request_stream(messages: IncomingMessages, encoding: ValueEncoding) -> MessageStream {
     MessageStream::new(stream::try_unfold(messages, move |mut messages| async move {
         let Some(message) = messages.next().await? else {
             return Ok(None);

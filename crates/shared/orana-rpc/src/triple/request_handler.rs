@@ -29,7 +29,6 @@ use super::server_connection::{ArrivingRequest, CertificateName};
 use crate::context::Context;
 use crate::dubbo::server::ServerState;
 use crate::request_task::{MethodCall, RequestTask};
-use crate::supervision::SupervisedCall;
 
 /// Serves a request: gRPC, or JSON.
 pub(super) async fn handle_request(
@@ -54,7 +53,6 @@ pub(super) async fn handle_request(
         ))
         .await;
     }
-    let supervised = budget.supervised.clone();
     let received = async {
         let head = RequestHead::read(&parts, &shared, Instant::now())?;
         if send_budget.is_low() {
@@ -70,31 +68,25 @@ pub(super) async fn handle_request(
     };
     // A request may be incomplete for as long as a connection may be silent.
     let received = timeout(shared.options.idle_timeout, received).await;
-    let received = received.unwrap_or_else(|_| {
-        let message = "the request did not arrive completely in time";
-        Err(RpcError::new(RpcErrorCode::Timeout, message))
-    });
+    let received = received.unwrap_or_else(|_| Err(incomplete_request()));
     let _active = arriving.into_active();
     let sent = match received {
         Ok((TripleTarget::Echo(argument), compression)) => {
             let echo = RpcReply::new(ReplyLayout::Value, argument);
             let wrapper = WrapperKind::Response("java.lang.Object".to_owned());
-            let sender = response_sender(respond, &shared, wrapper, compression, send_budget, supervised);
+            let sender = response_sender(respond, &shared, wrapper, compression, send_budget);
             sender.send_result(Ok(echo), &Attachments::new()).await
         }
         Ok((TripleTarget::Call(call), compression)) => {
             let wrapper = response_wrapper(&call);
             let certificate_name = parts.extensions.get::<CertificateName>().map(|name| name.0.clone());
-            let permit = supervised.as_ref().map(|call| Arc::clone(&call.permit));
-            let context =
-                Context::with_permit(call.invocation.clone(), peer, permit).with_certificate_name(certificate_name);
-            context.set_accepts_gzip(supervised.is_some() && MessageEncoding::is_gzip_accepted(&parts.headers));
+            let context = Context::over_http2(call.invocation.clone(), peer).with_certificate_name(certificate_name);
             // A stream can stay open for days.
             parts.headers = http::HeaderMap::new();
             serve_call(
                 *call,
                 context,
-                response_sender(respond, &shared, wrapper, compression, send_budget, supervised),
+                response_sender(respond, &shared, wrapper, compression, send_budget),
             )
             .await
         }
@@ -106,6 +98,11 @@ pub(super) async fn handle_request(
     if let Err(error) = sent {
         tracing::debug!(%peer, path = parts.uri.path(), %error, "the response was not sent");
     }
+}
+
+/// The status of a request whose message has not arrived within the idle timeout.
+pub(super) fn incomplete_request() -> RpcError {
+    RpcError::new(RpcErrorCode::Timeout, "the request did not arrive completely in time")
 }
 
 /// Whether a request is a gRPC call.
@@ -164,7 +161,6 @@ fn response_sender(
     wrapper: WrapperKind,
     compression: MessageEncoding,
     budget: Arc<SendBudget>,
-    supervised: Option<SupervisedCall>,
 ) -> ResponseSender {
     ResponseSender {
         respond,
@@ -176,7 +172,7 @@ fn response_sender(
         },
         max_wait: shared.options.idle_timeout,
         budget,
-        supervised,
+        supervised: None,
     }
 }
 
@@ -197,7 +193,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
     let task = RequestTask::new(call, sender.format.limit, |_, _| context.clone());
     if kind == MethodKind::Unary {
         let (result, attachments) = task.run().await;
-        sender.follow(&context);
+        sender.headers = context.take_response_headers();
         return sender.send_result(result, &attachments).await;
     }
     // A stream can compute for a long time, so it leaves the task of the connection.
@@ -215,7 +211,7 @@ async fn serve_call(call: MethodCall, context: Context, mut sender: ResponseSend
             return Err(cancelled.map_or_else(|error| error, h2::Error::from));
         }
     };
-    sender.follow(&context);
+    sender.headers = context.take_response_headers();
     match result.and_then(|reply| check_reply(reply, kind)) {
         Ok((_, Some(messages))) => {
             let messages = MessageStream::new(ServedMessages::new(messages, context.clone()));

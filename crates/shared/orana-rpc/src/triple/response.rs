@@ -10,11 +10,9 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response};
 use orana_core::{Attachments, GrpcStatus, MessageStream, ReplyLayout, RpcError, RpcReply};
 use orana_wire::triple;
 
-use super::compression::MessageEncoding;
 use super::message_format::{MessageFormat, WrapperKind};
 use super::outgoing_messages::{SendFailure, send_messages, send_only_message};
 use super::send_budget::SendBudget;
-use crate::context::Context;
 use crate::exception::encode_exception;
 use crate::supervision::{MessageDirection, SupervisedCall, count_message};
 
@@ -46,19 +44,6 @@ pub(super) struct ResponseSender {
 }
 
 impl ResponseSender {
-    /// Takes over what the service has said about its response.
-    pub(super) fn follow(&mut self, context: &Context) {
-        self.headers = context.take_response_headers();
-        if context.has_framed_responses() {
-            self.format.wrapper = WrapperKind::Framed;
-            self.format.compression = if context.accepts_gzip() {
-                MessageEncoding::Gzip
-            } else {
-                MessageEncoding::Identity
-            };
-        }
-    }
-
     /// Sends the result of a call with a single response message.
     pub(super) async fn send_result(
         mut self,

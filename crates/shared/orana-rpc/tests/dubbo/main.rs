@@ -3,6 +3,7 @@
 mod callbacks;
 mod calls;
 mod connections;
+mod direct;
 mod echo;
 mod generic;
 mod http;
