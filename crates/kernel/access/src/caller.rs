@@ -51,7 +51,7 @@ impl ProtocolKind {
 }
 
 /// The way on which a client has come.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClientOrigin {
     /// Its protocol.
     pub protocol: ProtocolKind,

@@ -122,10 +122,14 @@ fn split(text: &str) -> Option<(Vec<u8>, Vec<u8>)> {
 }
 
 impl SessionToken {
+    /// What the text says, without any check.
+    pub(crate) fn claimed_by(text: &str) -> Option<SessionToken> {
+        serde_json::from_slice(&split(text)?.0).ok()
+    }
+
     /// The provider, if the text claims to be of a single sign-on so recent that this member may not know its key yet.
     pub(crate) fn provider_if_in_flight(text: &str, now: Timestamp) -> Option<ProviderKind> {
-        let (content, _) = split(text)?;
-        let claimed: SessionToken = serde_json::from_slice(&content).ok()?;
+        let claimed = SessionToken::claimed_by(text)?;
         let (provider, _) = ProviderKind::split(&claimed.name)?;
         let is_recent = now.abs_diff(claimed.started_at) < REPLICATION_WINDOW;
         (claimed.kind == AccountKind::External && is_recent).then_some(provider)
@@ -151,9 +155,16 @@ impl SessionToken {
         let is_signer = |credential: &Credential| hmac::verify(&key(&credential.hash), &content, &signature).is_ok();
         let account = Account::read_proved(state, session_token.kind, &session_token.name, is_signer)?;
         let account = account.logged_in_with(now, |_| true)?;
-        let closed = ClosedSessions::load(state, &account.key()).ok()?;
-        let is_closed = closed.is_some_and(|closed| closed.value.contains(session_token.started_at));
-        (now < session_token.expires_at && !is_closed).then_some((session_token, account))
+        session_token
+            .is_open(&account, state, now)
+            .then_some((session_token, account))
+    }
+
+    /// Whether the session has neither expired nor been closed.
+    pub(crate) fn is_open(&self, account: &Account, state: &State, now: Timestamp) -> bool {
+        let closed = ClosedSessions::load(state, &account.key());
+        now < self.expires_at
+            && closed.is_ok_and(|closed| closed.is_none_or(|closed| !closed.value.contains(self.started_at)))
     }
 
     pub(crate) fn is_signed_by(&self, account: &Account) -> bool {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use orana_access::{ClientOrigin, ProtocolKind};
+use orana_access::{ClientOrigin, LastToken, ProtocolKind};
 use orana_core::{BoxFuture, GrpcStatus, MessageStream, RpcError};
 use orana_member::panic_policy::Mutex;
 use orana_rpc::triple::{DirectCall, in_own_task};
@@ -31,6 +31,7 @@ pub(super) struct ClientChannel {
     pub(super) admitted: Option<Arc<AdmittedClient>>,
     /// The common name in the client's verified certificate.
     pub(super) certificate_name: Option<Arc<str>>,
+    pub(super) last_token: LastToken,
     /// Set from the setup of the client's stream until its end.
     pub(super) connection: Mutex<Option<Arc<ClientConnection>>>,
 }
@@ -42,6 +43,7 @@ impl ClientChannel {
             peer,
             admitted: None,
             certificate_name: None,
+            last_token: LastToken::default(),
             connection: Mutex::default(),
         }
     }

@@ -238,7 +238,11 @@ async fn admit(
     origin.is_encrypted |= found.has_token() && channel.adapter.offers_tls;
     let credentials = found.select();
     let caller = match credentials.filter(|credentials| !access.ignores(origin, credentials)) {
-        Some(credentials) => Box::pin(access.authenticate(origin, credentials)).await?,
+        Some(credentials) => {
+            access
+                .authenticate_again(&channel.last_token, origin, credentials)
+                .await?
+        }
         None => access.identify(origin, channel.certificate_name.as_deref()),
     };
     if only_reads(request) {
