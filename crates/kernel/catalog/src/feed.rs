@@ -1,6 +1,8 @@
 //! The change feed from the state to the catalog. The state calls it while locked, so it only records what has changed.
 //! Changes that arrive together are reported together.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use orana_core::registry::tree;
 use orana_core::{Category, Revision};
 use orana_member::panic_policy::Mutex;
@@ -18,6 +20,8 @@ const MAX_QUEUED_BYTES: usize = 4 << 20;
 #[derive(Default)]
 pub(crate) struct ChangeFeed {
     marks: Mutex<MarkQueue>,
+    /// Whether `marks` has any. Written only while that is locked.
+    is_marked: AtomicBool,
     pub(crate) has_marks: Notify,
     pub(crate) configs: ConfigWatches,
 }
@@ -84,12 +88,19 @@ impl MarkQueue {
 
 impl ChangeFeed {
     pub(crate) fn take_marks(&self) -> MarkQueue {
-        std::mem::take(&mut *self.marks.lock())
+        let mut marks = self.marks.lock();
+        self.is_marked.store(false, Ordering::Release);
+        std::mem::take(&mut *marks)
+    }
+
+    pub(crate) fn is_marked(&self) -> bool {
+        self.is_marked.load(Ordering::Acquire)
     }
 
     fn mark(&self, namespace: &str, path: &str, is_service: bool) {
         let mut marks = self.marks.lock();
         if marks.is_empty() {
+            self.is_marked.store(true, Ordering::Release);
             self.has_marks.notify_one();
         }
         marks.push(&Mark {
@@ -149,7 +160,9 @@ impl InstanceObserver for ChangeFeed {
     }
 
     fn fork_replaced(&self) {
-        self.marks.lock().has_all = true;
+        let mut marks = self.marks.lock();
+        marks.has_all = true;
+        self.is_marked.store(true, Ordering::Release);
         self.has_marks.notify_one();
     }
 }

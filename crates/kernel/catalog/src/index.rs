@@ -14,7 +14,7 @@ use ahash::RandomState;
 use orana_access::Caller;
 use orana_core::registry::tree;
 use orana_core::{Category, NamespaceId};
-use orana_member::panic_policy::{Mutex, MutexGuard};
+use orana_member::panic_policy::{Mutex, RwLock, WriteGuard};
 use orana_member::{ClientShare, MemberHandle, Reservation};
 use orana_state::{ServiceDirectory, State, path};
 use tokio::sync::watch;
@@ -35,7 +35,7 @@ const MAX_CHANGED_DIRECTORIES: usize = 10_000;
 pub(crate) struct DirectoryIndex {
     member: MemberHandle,
     feed: Arc<ChangeFeed>,
-    table: Mutex<IndexTable>,
+    table: RwLock<IndexTable>,
     /// Locked while the state is searched for directories, so that other readers wait for the result.
     search: Mutex<()>,
 }
@@ -190,17 +190,27 @@ impl DirectoryIndex {
         DirectoryIndex {
             member,
             feed,
-            table: Mutex::default(),
+            table: RwLock::default(),
             search: Mutex::default(),
         }
     }
 
     pub(crate) fn listing(&self, directory: &ServiceDirectory) -> Arc<Listing> {
-        let entry = self.complete().get(&directory.namespace, &directory.path);
-        match entry {
+        match self.entry(directory) {
             Some(entry) => entry.read(&self.member),
             None => Arc::new(read_listing(&self.member, directory, None)),
         }
+    }
+
+    /// Readers exclude each other only if there are changes to apply.
+    fn entry(&self, directory: &ServiceDirectory) -> Option<Arc<IndexEntry>> {
+        let table = self.table.read();
+        // Marks leave the feed only under the write lock, so none can be on its way to the table.
+        if !self.feed.is_marked() && table.searched == Some(table.replacements) {
+            return table.get(&directory.namespace, &directory.path);
+        }
+        drop(table);
+        self.complete().get(&directory.namespace, &directory.path)
     }
 
     /// The present listings of the wanted directories, in no order. Blocks.
@@ -217,7 +227,7 @@ impl DirectoryIndex {
 
     /// The present listing of a directory, if the index has it.
     pub(crate) fn known_listing(&self, directory: &ServiceDirectory) -> Option<Arc<Listing>> {
-        let entry = self.table.lock().get(&directory.namespace, &directory.path)?;
+        let entry = self.table.read().get(&directory.namespace, &directory.path)?;
         Some(entry.read(&self.member))
     }
 
@@ -252,7 +262,7 @@ impl DirectoryIndex {
                 break;
             }
         }
-        self.table.lock().due.splice(..0, due);
+        self.table.write().due.splice(..0, due);
     }
 
     /// Lets the background task look at the directories whose subscribers may have gone.
@@ -266,8 +276,8 @@ impl DirectoryIndex {
     }
 
     /// The table with all changes up to now.
-    fn synchronized(&self) -> MutexGuard<'_, IndexTable> {
-        let mut table = self.table.lock();
+    fn synchronized(&self) -> WriteGuard<'_, IndexTable> {
+        let mut table = self.table.write();
         // Hold the lock, so that no reader finds the queue empty before its marks have taken effect.
         let marks = self.feed.take_marks();
         if marks.has_all {
@@ -289,7 +299,7 @@ impl DirectoryIndex {
     }
 
     /// The table with the directories of all services. After a start, the first call searches the state.
-    fn complete(&self) -> MutexGuard<'_, IndexTable> {
+    fn complete(&self) -> WriteGuard<'_, IndexTable> {
         let table = self.synchronized();
         if table.searched == Some(table.replacements) {
             return table;

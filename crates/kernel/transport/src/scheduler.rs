@@ -27,7 +27,7 @@ mod request_queues;
 mod running_writes;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 use orana_member::MemberHandle;
@@ -55,6 +55,8 @@ pub const MIN_REJECTION_TIME: Duration = Duration::from_millis(600);
 pub struct Scheduler {
     load: LoadMonitor,
     requests: Mutex<RequestQueues>,
+    /// Lets a request on a calm server start without a lock. Written only while `requests` is locked.
+    has_waiting_requests: AtomicBool,
     pushes: Mutex<PushLanes<PushAction>>,
     writes: Mutex<RunningWrites>,
     wakeup: Notify,
@@ -96,11 +98,14 @@ impl Scheduler {
     /// # Errors
     /// If it has waited too long. The caller serves it anyway if its client would not retry.
     pub async fn wait_for_turn(&self, priority: RequestPriority) -> Result<(), Overloaded> {
-        let now = Instant::now();
         let load = self.load.current();
         let has_waiting_pushes = priority == RequestPriority::OperatorQuery && !self.pushes.lock().is_empty();
         let is_busy = load.is_busy || has_waiting_pushes;
-        let entered = self.requests.lock().enter(priority, is_busy, load.delay, now);
+        if !is_busy && !self.has_waiting_requests.load(Relaxed) {
+            return Ok(());
+        }
+        let now = Instant::now();
+        let entered = self.change_requests(|queues| queues.enter(priority, is_busy, load.delay, now));
         match entered {
             Ok(None) => Ok(()),
             Ok(Some(ticket)) => {
@@ -156,7 +161,7 @@ impl Scheduler {
     /// Pretends that tasks wait this long for a thread, so that the tests of an adapter can overload it.
     #[doc(hidden)]
     pub fn set_delay(&self, delay: Duration) {
-        *self.load.delay.lock() = delay;
+        self.load.set_delay(delay);
     }
 
     /// The number of pushes that are due and wait for a slot.
@@ -199,10 +204,17 @@ impl Scheduler {
         }
     }
 
+    fn change_requests<T>(&self, change: impl FnOnce(&mut RequestQueues) -> T) -> T {
+        let mut queues = self.requests.lock();
+        let output = change(&mut queues);
+        self.has_waiting_requests.store(!queues.is_empty(), Relaxed);
+        output
+    }
+
     fn run_round(self: &Arc<Self>, now: Instant) -> bool {
         let load = self.load.current();
         let has_waiting_pushes = !self.pushes.lock().is_empty();
-        let requests = self.requests.lock().release(load, has_waiting_pushes, now);
+        let requests = self.change_requests(|queues| queues.release(load, has_waiting_pushes, now));
         let pressure = match requests {
             _ if load.has_backlog => Pressure::Backlog,
             0 => Pressure::None,

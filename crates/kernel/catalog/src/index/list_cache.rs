@@ -1,7 +1,7 @@
 //! Encoded lists, which many clients read. The cache has a bounded size and keeps the lists that are read most.
 
 use bytes::Bytes;
-use orana_member::panic_policy::Mutex;
+use orana_member::panic_policy::RwLock;
 use quick_cache::unsync::Cache;
 use quick_cache::{Equivalent, Weighter};
 
@@ -12,7 +12,7 @@ use crate::Catalog;
 const ENTRY_BYTES: usize = 128;
 const TYPICAL_LIST_BYTES: usize = 8 << 10;
 
-pub(crate) struct ListCache(Mutex<Cache<ListKey, CachedList, BySize>>);
+pub(crate) struct ListCache(RwLock<Cache<ListKey, CachedList, BySize>>);
 
 #[derive(Hash, PartialEq, Eq)]
 struct ListKey(String);
@@ -41,11 +41,11 @@ impl Equivalent<ListKey> for str {
 impl ListCache {
     pub(crate) fn new(max_bytes: usize) -> ListCache {
         let lists = max_bytes / TYPICAL_LIST_BYTES + 1;
-        ListCache(Mutex::new(Cache::with_weighter(lists, max_bytes as u64, BySize)))
+        ListCache(RwLock::new(Cache::with_weighter(lists, max_bytes as u64, BySize)))
     }
 
     fn get(&self, key: &str, serial: u64) -> Option<Bytes> {
-        let lists = self.0.lock();
+        let lists = self.0.read();
         let list = lists.get(key).filter(|list| list.serial == serial)?;
         Some(list.bytes.clone())
     }
@@ -60,7 +60,7 @@ impl ListCache {
             serial,
             bytes: bytes.clone(),
         };
-        self.0.lock().insert(ListKey(key.to_owned()), list);
+        self.0.write().insert(ListKey(key.to_owned()), list);
         bytes
     }
 }
@@ -99,6 +99,6 @@ mod tests {
             cache.get_or_encode(&service.to_string(), 1, || vec![0; 1000]);
         }
         assert_eq!(cache.get_or_encode("large", 1, || vec![0; 200_000]).len(), 200_000);
-        assert!(cache.0.lock().weight() <= 100_000);
+        assert!(cache.0.read().weight() <= 100_000);
     }
 }

@@ -27,7 +27,7 @@ type ErasedOutput = Box<dyn Any + Send>;
 pub static PANICKED_REQUESTS: AtomicU64 = AtomicU64::new(0);
 
 thread_local! {
-    /// The number of [`MutexGuard`]s of this thread.
+    /// The number of [`CountedGuard`]s of this thread.
     static HELD_LOCKS: Cell<usize> = const { Cell::new(0) };
     /// Inside [`isolate`]: the number of locks that the thread held when it entered.
     static ISOLATED_WITH_LOCKS: Cell<Option<usize>> = const { Cell::new(None) };
@@ -47,8 +47,18 @@ pub struct RequestPanicked;
 #[derive(Debug, Default)]
 pub struct Mutex<T>(parking_lot::Mutex<T>);
 
-/// Holds a [`Mutex`]. It cannot move to another thread.
-pub struct MutexGuard<'m, T>(parking_lot::MutexGuard<'m, T>);
+/// Like [`Mutex`], for data that many threads read at once.
+#[derive(Debug, Default)]
+pub struct RwLock<T>(parking_lot::RwLock<T>);
+
+/// Holds a lock exclusively. It cannot move to another thread.
+pub struct CountedGuard<G>(G);
+
+/// Holds a [`Mutex`].
+pub type MutexGuard<'m, T> = CountedGuard<parking_lot::MutexGuard<'m, T>>;
+
+/// Holds a [`RwLock`] for writing.
+pub type WriteGuard<'m, T> = CountedGuard<parking_lot::RwLockWriteGuard<'m, T>>;
 
 /// Makes each panic end the process, unless it is isolated. A program calls this once, before it starts the server.
 pub fn end_process_on_panic() {
@@ -174,29 +184,46 @@ impl<T> Mutex<T> {
     }
 }
 
-impl<'m, T> MutexGuard<'m, T> {
-    fn new(guard: parking_lot::MutexGuard<'m, T>) -> MutexGuard<'m, T> {
-        HELD_LOCKS.set(HELD_LOCKS.get() + 1);
-        MutexGuard(guard)
+impl<T> RwLock<T> {
+    /// Creates an unlocked lock.
+    pub const fn new(value: T) -> RwLock<T> {
+        RwLock(parking_lot::RwLock::new(value))
+    }
+
+    /// Blocks the thread while another one writes. A reader leaves nothing half done, so it may be isolated.
+    pub fn read(&self) -> impl Deref<Target = T> {
+        self.0.read()
+    }
+
+    /// Blocks the thread until it has the lock for itself.
+    pub fn write(&self) -> WriteGuard<'_, T> {
+        CountedGuard::new(self.0.write())
     }
 }
 
-impl<T> Drop for MutexGuard<'_, T> {
+impl<G> CountedGuard<G> {
+    fn new(guard: G) -> CountedGuard<G> {
+        HELD_LOCKS.set(HELD_LOCKS.get() + 1);
+        CountedGuard(guard)
+    }
+}
+
+impl<G> Drop for CountedGuard<G> {
     fn drop(&mut self) {
         HELD_LOCKS.set(HELD_LOCKS.get() - 1);
     }
 }
 
-impl<T> Deref for MutexGuard<'_, T> {
-    type Target = T;
+impl<G: Deref> Deref for CountedGuard<G> {
+    type Target = G::Target;
 
-    fn deref(&self) -> &T {
+    fn deref(&self) -> &G::Target {
         &self.0
     }
 }
 
-impl<T> DerefMut for MutexGuard<'_, T> {
-    fn deref_mut(&mut self) -> &mut T {
+impl<G: DerefMut> DerefMut for CountedGuard<G> {
+    fn deref_mut(&mut self) -> &mut G::Target {
         &mut self.0
     }
 }

@@ -1,11 +1,11 @@
 //! Measures how busy the runtime of the clients is, from the length of its run queue and the time that a task waits there.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use orana_core::LogThrottle;
 use orana_member::MemberHandle;
-use orana_member::panic_policy::{Mutex, spawn_blocking};
+use orana_member::panic_policy::spawn_blocking;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until};
 
@@ -30,19 +30,23 @@ pub(super) struct Load {
 
 #[derive(Default)]
 pub(super) struct LoadMonitor {
-    pub(super) delay: Mutex<Duration>,
+    delay_micros: AtomicU64,
     has_rejected_client: AtomicBool,
 }
 
 impl LoadMonitor {
     pub(super) fn current(&self) -> Load {
         let has_backlog = queued_tasks() >= BACKLOG_TASKS;
-        let delay = *self.delay.lock();
+        let delay = Duration::from_micros(self.delay_micros.load(Ordering::Relaxed));
         Load {
             has_backlog,
             is_busy: has_backlog || delay >= BUSY_DELAY,
             delay,
         }
+    }
+
+    pub(super) fn set_delay(&self, delay: Duration) {
+        self.delay_micros.store(delay.as_micros() as u64, Ordering::Relaxed);
     }
 
     /// A connection or request of an application was shed. Shedding keeps the delay low, so this is an overload, too.
@@ -57,7 +61,7 @@ impl LoadMonitor {
             let latest = probe().await;
             // A single late probe shows a pause of the process, which the member handles by itself.
             let delay = latest.min(std::mem::replace(&mut previous, latest));
-            *self.delay.lock() = delay;
+            self.set_delay(delay);
             let has_rejected_client = self.has_rejected_client.swap(false, Ordering::Relaxed);
             if delay < OVERLOAD_DELAY && !has_rejected_client {
                 continue;
