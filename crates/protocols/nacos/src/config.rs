@@ -1,6 +1,7 @@
 //! The configuration service of Nacos clients: translates their requests, over HTTP and over gRPC, to those of
 //! the catalog.
 
+mod encoded_content;
 mod error;
 mod history;
 mod http;
@@ -12,6 +13,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use encoded_content::EncodedContent;
 pub(crate) use error::ConfigError;
 pub(crate) use http::routes;
 pub(crate) use listened_key::{audit_skipped_key, listened_config};

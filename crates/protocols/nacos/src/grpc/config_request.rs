@@ -9,11 +9,14 @@ use orana_catalog::{Audience, ConfigId, ConfigListener, ListenerSource};
 use orana_member::simulation::{Bug, has_bug};
 use orana_wire::nacos::config::{ConfigListenContext, NacosConfigKey};
 use orana_wire::nacos::server_response::{ChangedConfigs, NoFields, QueriedConfig, encode_failure, encode_success};
-use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload, content_md5};
+use orana_wire::nacos::{ClientRequest, ConfigPublication, Payload};
 
 use super::client_connection::ClientConnection;
 use super::request::{FAILURE, OVER_LIMIT, RequestContext};
-use crate::config::{self, ConfigError, Publisher, config_id_of_key, find_release, format_of, listened_config};
+use super::response::Response;
+use crate::config::{
+    self, ConfigError, EncodedContent, Publisher, config_id_of_key, find_release, format_of, listened_config,
+};
 
 /// Maximum number of configurations that one connection listens to. Java clients open another connection
 /// after 3,000.
@@ -57,9 +60,9 @@ impl ListenerSource for ListeningConnection {
 pub(super) async fn respond(
     context: &RequestContext<'_>,
     request: ClientRequest,
-) -> Result<Payload, Box<ClientRequest>> {
-    Ok(match request {
-        ClientRequest::QueryConfig { key, tag } => query(context, &key, &tag).await,
+) -> Result<Response, Box<ClientRequest>> {
+    let response = match request {
+        ClientRequest::QueryConfig { key, tag } => return Ok(query(context, &key, &tag).await),
         // Boxed, so that the futures of cheap reads stay small.
         ClientRequest::PublishConfig(publication) => done(context, Box::pin(publish(context, *publication)).await),
         ClientRequest::RemoveConfig { key, tag } => done(context, Box::pin(remove(context, &key, tag)).await),
@@ -71,7 +74,8 @@ pub(super) async fn respond(
             encode_success(context.response_kind, ChangedConfigs { changed_configs: &[] })
         }
         other => return Err(Box::new(other)),
-    })
+    };
+    Ok(response.into())
 }
 
 fn done(context: &RequestContext<'_>, result: Result<(), ConfigError>) -> Payload {
@@ -87,39 +91,40 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
     encode_failure(kind, FAILURE, error.grpc_code(), &error.to_string())
 }
 
-async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
+async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Response {
     let is_current = match context.adapter.catalog.prepare_config_read().await {
         Ok(is_current) => is_current,
-        Err(error) => return failure(context.response_kind, &error.into()),
+        Err(error) => return failure(context.response_kind, &error.into()).into(),
     };
     let mut response = read_release(context, key, tag);
     // For Orana's SDK. Nacos clients ignore the headers of a response.
-    if !is_current && let Some(metadata) = &mut response.metadata {
+    if !is_current
+        && let Response::Plain(payload) | Response::Config(payload, _) = &mut response
+        && let Some(metadata) = &mut payload.metadata
+    {
         metadata.headers.insert(PROVISIONAL_HEADER.to_owned(), true.to_string());
     }
     response
 }
 
-fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Payload {
+fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Response {
     let read = |id| Ok(context.adapter.catalog.read_config(&context.caller, &id)?);
     let config = match config_id_of_key(key).and_then(read) {
         Ok(config) => config,
-        Err(error) => return failure(context.response_kind, &error),
+        Err(error) => return failure(context.response_kind, &error).into(),
     };
     let release = find_release(&config, &context.client, tag.trim());
-    let md5 = release.map_or_else(String::new, |release| content_md5(&release.stored.version.content));
+    let content = release.map(|release| EncodedContent::of(&context.adapter.catalog, &config, release));
     if let Some(subscription) = context.connection.configs.lock().get_mut(key) {
-        subscription.note_md5(&md5);
+        subscription.note_md5(content.as_ref().map_or("", EncodedContent::md5));
     }
-    let content = release.and_then(|release| release.stored.version.content.as_utf8());
     let Some((release, content)) = release.zip(content) else {
-        return encode_failure(context.response_kind, FAILURE, NOT_FOUND, "config data not exist");
+        return encode_failure(context.response_kind, FAILURE, NOT_FOUND, "config data not exist").into();
     };
     let version = &release.stored.version;
     let response = QueriedConfig {
-        content,
         content_type: format_of(version),
-        md5: &md5,
+        md5: content.md5(),
         last_modified: release.stored.modified_at.as_millis(),
         encrypted_data_key: Some(&*version.data_key).filter(|key| !key.is_empty()),
         is_beta: matches!(
@@ -131,7 +136,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
             _ => None,
         },
     };
-    encode_success(context.response_kind, response)
+    Response::Config(encode_success(context.response_kind, response), content)
 }
 
 async fn publish(context: &RequestContext<'_>, publication: ConfigPublication) -> Result<(), ConfigError> {

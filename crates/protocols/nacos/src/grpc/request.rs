@@ -153,7 +153,7 @@ async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Respo
         return Box::pin(fuzzy_watch::respond(context, request)).await.into();
     }
     match config_request::respond(context, request).await {
-        Ok(response) => response.into(),
+        Ok(response) => response,
         Err(request) => naming_request::respond(context, *request).await,
     }
 }

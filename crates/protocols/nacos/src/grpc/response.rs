@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::{Bytes, BytesMut};
 use orana_catalog::ServiceId;
 use orana_wire::nacos::Payload;
-use orana_wire::nacos::server_response::{NoFields, ServiceEnvelope, encode_push, encode_success, is_error};
+use orana_wire::nacos::server_response::{FieldEnvelope, NoFields, encode_push, encode_success, is_error};
 use orana_wire::triple::{PREFIX_BYTES, write_message};
 use serde::Serialize;
 
+use crate::config::EncodedContent;
 use crate::naming::EncodedList;
 
 /// At a message above 10 MiB, the Java client ends its stream, and so its own registrations. The rest is for the other
@@ -35,11 +36,13 @@ pub(super) enum AcceptedEncoding {
 pub(super) enum Response {
     Plain(Payload),
     List(ListMessage),
+    /// A successful `ConfigQueryResponse` without its content, and that content.
+    Config(Payload, EncodedContent),
 }
 
 /// A response or push with the instances of a service.
 pub(super) struct ListMessage {
-    envelope: ServiceEnvelope,
+    envelope: FieldEnvelope,
     list: EncodedList,
     plain: OnceLock<Bytes>,
     compressed: OnceLock<Bytes>,
@@ -68,10 +71,14 @@ impl Response {
         matches!(self, Response::Plain(payload) if is_error(payload))
     }
 
-    pub(super) fn frame(&self, encoding: AcceptedEncoding) -> Bytes {
+    pub(super) fn frame(self, encoding: AcceptedEncoding) -> Bytes {
         match self {
             Response::Plain(payload) => frame(false, &[&payload.write()]),
             Response::List(message) => message.frame(encoding),
+            Response::Config(payload, content) => {
+                let envelope = FieldEnvelope::new(payload, "content", content.json().len());
+                frame(false, &[&envelope.head, content.json(), FieldEnvelope::TAIL])
+            }
         }
     }
 }
@@ -102,7 +109,7 @@ impl ListMessage {
             });
         }
         Ok(ListMessage {
-            envelope: ServiceEnvelope::new(message, list.len()),
+            envelope: FieldEnvelope::new(message, "serviceInfo", list.len()),
             list,
             plain: OnceLock::new(),
             compressed: OnceLock::new(),
@@ -114,11 +121,11 @@ impl ListMessage {
         let head = &self.envelope.head;
         let message = if self.is_compressed_for(encoding) {
             self.compressed
-                .get_or_init(|| frame(true, &[&self.list.gzip_between(head, ServiceEnvelope::TAIL)]))
+                .get_or_init(|| frame(true, &[&self.list.gzip_between(head, FieldEnvelope::TAIL)]))
         } else {
             let [instances, end] = self.list.parts();
             self.plain
-                .get_or_init(|| frame(false, &[head, instances, end, ServiceEnvelope::TAIL]))
+                .get_or_init(|| frame(false, &[head, instances, end, FieldEnvelope::TAIL]))
         };
         message.clone()
     }

@@ -505,3 +505,34 @@ async fn every_kind_of_request_needs_a_user() {
         }
     }
 }
+
+#[tokio::test]
+async fn each_read_has_the_content_and_checksum_of_its_own_release() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let client = TestClient::connect(&adapter, 1).await;
+    let call = async |kind: &str, mut body: serde_json::Value| {
+        body["dataId"] = "shop.yaml".into();
+        body["group"] = "DEFAULT_GROUP".into();
+        let response = respond(&client.channel, &Payload::new(kind, body.to_string(), HashMap::new())).await;
+        serde_json::from_slice::<serde_json::Value>(response.body()).expect("JSON")
+    };
+    let mut published = BTreeMap::new();
+    for (tag, content) in [
+        ("", "a: \"1\"\n"),
+        ("blue", "a: 二"),
+        ("", "a: \"2\"\n"),
+        ("alpha", "a: 三"),
+        ("blue", "a: 四"),
+    ] {
+        let publication = serde_json::json!({"content": content, "additionMap": {"tag": tag}});
+        assert_eq!(call("ConfigPublishRequest", publication).await["resultCode"], 200);
+        published.insert(tag, content);
+
+        for (tag, content) in published.iter().chain(&published) {
+            let read = call("ConfigQueryRequest", serde_json::json!({"tag": tag})).await;
+            assert_eq!(read["content"], *content);
+            assert_eq!(read["md5"], orana_wire::nacos::content_md5(content));
+        }
+    }
+}

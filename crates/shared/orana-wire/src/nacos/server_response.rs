@@ -31,13 +31,11 @@ struct PushBody<'a, B> {
     fields: B,
 }
 
-/// The fields of a `ConfigQueryResponse`.
+/// The fields of a `ConfigQueryResponse` apart from `content`, which a [`FieldEnvelope`] adds.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct QueriedConfig<'a> {
-    /// The text.
-    pub content: &'a str,
-    /// Its type, for example `yaml`.
+    /// The type of the text, for example `yaml`.
     pub content_type: &'a str,
     /// Its checksum.
     pub md5: &'a str,
@@ -54,29 +52,28 @@ pub struct QueriedConfig<'a> {
     pub tag: Option<&'a str>,
 }
 
-/// The bytes around the JSON object of a service in a response or push. A server can then encode and compress a large
-/// list once, and put it into many messages.
+/// The bytes around the last field of a response or push. A server can then encode a large list or config once, and put
+/// it into many messages.
 #[derive(Clone, Debug)]
-pub struct ServiceEnvelope {
-    /// The beginning of the protobuf message, up to the value of the field `serviceInfo`.
+pub struct FieldEnvelope {
+    /// The beginning of the protobuf message, up to the value of the field.
     pub head: Vec<u8>,
 }
 
-impl ServiceEnvelope {
-    /// What follows the value of the field `serviceInfo`.
+impl FieldEnvelope {
+    /// What follows the value of the field.
     pub const TAIL: &[u8] = b"}";
 
-    /// Adds the field `serviceInfo`, with a value of `service_bytes`, to a result of [`encode_success`] or
-    /// [`encode_push`].
-    pub fn new(mut message: Payload, service_bytes: usize) -> ServiceEnvelope {
-        const FIELD: &[u8] = br#","serviceInfo":"#;
+    /// Adds the field `name`, with `json_bytes` of JSON, to a result of [`encode_success`] or [`encode_push`].
+    pub fn new(mut message: Payload, name: &str, json_bytes: usize) -> FieldEnvelope {
+        let field = [",\"", name, "\":"].concat();
         // The protobuf keys of `Payload.body` and `Any.value`: the field number, and the wire type 2.
         const BODY_KEY: u8 = 3 << 3 | 2;
         const VALUE_KEY: u8 = 2 << 3 | 2;
 
         let body = message.body.take().unwrap_or_default().value;
         let other_fields = body.strip_suffix(Self::TAIL).unwrap_or(&body);
-        let value_bytes = other_fields.len() + FIELD.len() + service_bytes + Self::TAIL.len();
+        let value_bytes = other_fields.len() + field.len() + json_bytes + Self::TAIL.len();
         let body_bytes = 1 + prost::length_delimiter_len(value_bytes) + value_bytes;
         let mut head = message.write();
         for (key, length) in [(BODY_KEY, body_bytes), (VALUE_KEY, value_bytes)] {
@@ -85,8 +82,8 @@ impl ServiceEnvelope {
             let _ = prost::encode_length_delimiter(length, &mut head);
         }
         head.extend_from_slice(other_fields);
-        head.extend_from_slice(FIELD);
-        ServiceEnvelope { head }
+        head.extend_from_slice(field.as_bytes());
+        FieldEnvelope { head }
     }
 }
 
@@ -171,7 +168,6 @@ mod tests {
     #[test]
     fn our_client_reads_responses_as_they_were_written() {
         let config = QueriedConfig {
-            content: "text",
             content_type: "text",
             md5: "0",
             last_modified: 1,
@@ -179,7 +175,10 @@ mod tests {
             is_beta: false,
             tag: None,
         };
-        let response: ConfigQueryResponse = decode_response(&encode_success("ConfigQueryResponse", config)).unwrap();
+        let content = br#""text""#;
+        let envelope = FieldEnvelope::new(encode_success("ConfigQueryResponse", config), "content", content.len());
+        let response = Payload::read(&[&envelope.head[..], content, FieldEnvelope::TAIL].concat()).unwrap();
+        let response: ConfigQueryResponse = decode_response(&response).unwrap();
         assert_eq!((&*response.content, &*response.md5), ("text", "0"));
 
         let failure = encode_failure("ConfigQueryResponse", 500, 300, "config data not exist");
@@ -199,8 +198,8 @@ mod tests {
         let with_service = |message| {
             // Long enough for lengths of two bytes.
             let service = format!(r#"{{"name":"shop","hosts":[]{}}}"#, " ".repeat(200));
-            let envelope = ServiceEnvelope::new(message, service.len());
-            Payload::read(&[&envelope.head, service.as_bytes(), ServiceEnvelope::TAIL].concat()).unwrap()
+            let envelope = FieldEnvelope::new(message, "serviceInfo", service.len());
+            Payload::read(&[&envelope.head, service.as_bytes(), FieldEnvelope::TAIL].concat()).unwrap()
         };
         let response = with_service(encode_success("SubscribeServiceResponse", NoFields {}));
         let response: SubscribeServiceResponse = decode_response(&response).unwrap();
