@@ -3,8 +3,8 @@
 //! Each topic has a lane, and the lanes take turns, so the subscribers of a small service do not wait behind those of a
 //! large one. A lane has at most one entry for each subscriber, which bounds its length.
 //!
-//! A slot is free again when its push is acknowledged. All slots are also freed at the end of each period, so a
-//! subscriber that is far away or does not respond delays the others for no longer than that.
+//! A slot is free again when its push is written to its connection. All slots are also freed at the end of each period,
+//! so a subscriber that has stopped reading delays the others for no longer than that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::minimum_rate::MinimumRate;
 
 /// Sending this many pushes takes a few milliseconds, which is all that they can delay a request.
 const SLOTS: usize = 128;
-/// Without any acknowledgments, 6,400 pushes per second still go out.
+/// If no subscriber reads, 6,400 pushes per second still go out.
 const SLOT_PERIOD: Duration = Duration::from_millis(20);
 /// However busy the server is, 500 pushes per second go out.
 const MIN_RATE_INTERVAL: Duration = Duration::from_millis(2);
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_is_freed_by_an_acknowledgment_or_by_the_end_of_its_period() {
+    fn a_slot_is_freed_by_its_write_or_by_the_end_of_its_period() {
         let start = Instant::now();
         let mut lanes = PushLanes::default();
         insert(&mut lanes, LARGE, 10_000, start);

@@ -76,14 +76,13 @@ struct QueueState {
 
 struct QueuedPush {
     queued_at: Instant,
-    slot: Option<PushSlot>,
+    _slot: Option<PushSlot>,
 }
 
 struct SentPush {
     id: u64,
     push: Push,
     deadline: Instant,
-    _slot: Option<PushSlot>,
 }
 
 impl PartialEq for ServiceTopic {
@@ -137,7 +136,7 @@ impl PushQueue {
         self.state.lock().push(push, None);
     }
 
-    /// As [`PushQueue::push`], for a request that the scheduler has released. It keeps its slot until it is answered.
+    /// As [`PushQueue::push`], for a request that the scheduler has released. It keeps its slot until it is written.
     pub(super) fn push_in_slot(&self, push: Push, slot: PushSlot) {
         self.state.lock().push(push, Some(slot));
     }
@@ -194,7 +193,6 @@ impl PushQueue {
                 id,
                 push,
                 deadline: now + ACKNOWLEDGE_TIMEOUT,
-                _slot: queued.slot,
             });
             return Poll::Ready(Some(message));
         }
@@ -255,7 +253,7 @@ impl QueueState {
         let is_endless = self.is_closed && matches!(push, Push::Fuzzy(_));
         if !is_endless && let Entry::Vacant(entry) = self.queued.entry(push.clone()) {
             let queued_at = Instant::now();
-            entry.insert(QueuedPush { queued_at, slot });
+            entry.insert(QueuedPush { queued_at, _slot: slot });
             self.waiting.push_back(push);
             self.wake();
         }
