@@ -42,11 +42,11 @@ enum Evidence {
 }
 
 /// The oldest Go 1.x that builds the peers.
-const MIN_GO_MINOR: u32 = 24;
+const MIN_GO_MINOR: u32 = 27;
 
 const REQUIREMENTS: &[Requirement] = &[
     quick("cargo-nextest", Evidence::Tool),
-    quick("go (1.24 or newer)", Evidence::Go),
+    quick("go (1.27 or newer)", Evidence::Go),
     quick("default-jdk-headless", Evidence::Command(&["javac", "-version"])),
     quick("maven", Evidence::Command(&["mvn", "-v"])),
     quick(
@@ -231,8 +231,8 @@ mod tests {
     #[test]
     fn only_a_recent_go_counts() {
         for (version, is_recent) in [
-            ("go version go1.26.0 linux/amd64", true),
-            ("go version go1.24 linux/amd64", true),
+            ("go version go1.28.0 linux/amd64", true),
+            ("go version go1.27 linux/amd64", true),
             ("go version go1.19.8 linux/amd64", false),
             ("", false),
         ] {

@@ -28,7 +28,7 @@ pub const JAVA_2: JavaProgram = java("nacos2");
 /// `nacos-client` 3.0, over gRPC.
 pub const JAVA_3: JavaProgram = java("nacos3");
 
-/// `nacos-sdk-go` 2.3.2, over gRPC.
+/// `nacos-sdk-go` 2.3.6, over gRPC.
 pub const GO: GoProgram = GoProgram { project: "nacosconfig" };
 
 /// `nacos-sdk-python` 3.2.0, over gRPC.
@@ -37,7 +37,7 @@ pub const PYTHON: PythonProgram = PythonProgram {
     script: "config.py",
 };
 
-/// The package `nacos` 2.6.0, over HTTP with long polls.
+/// The package `nacos` 2.6.3, over HTTP with long polls.
 pub const NODE: NodeProgram = NodeProgram {
     project: "nacos",
     script: "config.js",

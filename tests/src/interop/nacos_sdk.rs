@@ -14,7 +14,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Limit for all other actions of a client.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// `nacos-sdk-go` 2.3.2.
+/// `nacos-sdk-go` 2.3.6.
 pub const GO: GoProgram = GoProgram { project: "nacos" };
 
 /// `nacos-sdk-python` 3.2.0.

@@ -1,6 +1,6 @@
 module orana.test/interop/dubbo
 
-go 1.26.8
+go 1.27
 
 require (
 	dubbo.apache.org/dubbo-go/v3 v3.3.0

@@ -1,5 +1,5 @@
 module orana.test/interop/zk
 
-go 1.24
+go 1.27
 
 require github.com/go-zookeeper/zk v1.0.4
