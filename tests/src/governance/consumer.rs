@@ -56,11 +56,10 @@ pub async fn run(arguments: &[String], questions: impl BufRead, mut responses: i
 /// The address of the consumer, if the command line has one. Like Dubbo, the SDK reads it from the
 /// environment.
 pub fn host(arguments: &[String]) -> Option<&str> {
-    let mut pairs = arguments.chunks_exact(2);
-    pairs.find_map(|pair| match pair {
-        [key, host] if key == "--host" => Some(host.as_str()),
-        _ => None,
-    })
+    let (pairs, _) = arguments.as_chunks();
+    pairs
+        .iter()
+        .find_map(|[key, host]| (key == "--host").then_some(host.as_str()))
 }
 
 async fn answer(client: &OrderServiceClient, question: &CallBatch) -> Result<CallBatchResult> {

@@ -304,6 +304,7 @@ fn segments(path: &syn::Path) -> Vec<String> {
 fn print(item: Item) -> String {
     let file = syn::File {
         shebang: None,
+        frontmatter: None,
         attrs: Vec::new(),
         items: vec![item],
     };

@@ -41,7 +41,7 @@ pub struct Instance {
     /// Host and port. A consumer has port 0.
     pub address: Address<'static>,
     /// One for each client; never empty.
-    pub registrations: SmallVec<[Registration; 1]>,
+    pub registrations: SmallVec<Registration, 1>,
     /// What operators and health checks have laid over all registrations.
     pub setting: Option<Arc<InstanceSetting>>,
     /// Whether a drain covers the address.
@@ -50,7 +50,7 @@ pub struct Instance {
 
 impl Instance {
     /// An instance is neither silent nor a suspect while one of its healthy registrations is renewed.
-    pub(crate) fn new(address: Address<'static>, mut registrations: SmallVec<[Registration; 1]>) -> Instance {
+    pub(crate) fn new(address: Address<'static>, mut registrations: SmallVec<Registration, 1>) -> Instance {
         let lives = registrations
             .iter()
             .any(|registration| registration.liveness == Liveness::Alive && registration.reported.is_healthy);

@@ -90,7 +90,7 @@ pub struct MappedProvider {
     instances: Arc<[Instance]>,
     position: usize,
     /// Where consumers call this service. The instance is registered under the port of only one of its protocols.
-    ports: SmallVec<[u16; 2]>,
+    ports: SmallVec<u16, 2>,
     /// Whether its metadata document names the service, or its application has registered the service.
     pub is_confirmed: bool,
 }

@@ -444,7 +444,7 @@ fn timeout_of(method: u8) -> Duration {
 }
 
 fn encode<T: Serialize>(value: &T) -> CallResult {
-    postcard::to_allocvec(value).map_err(CallError::invalid_message)
+    postcard::to_vec(value).map_err(CallError::invalid_message)
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {

@@ -19,7 +19,7 @@ const ZSTANDARD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 pub(crate) fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
     let size = u32::try_from(bytes.len()).ok()?.to_le_bytes();
     let packed = if bytes.len() < MIN_ZSTANDARD_BYTES {
-        lz4_flex::compress_prepend_size(bytes)
+        lz4_flex::block::compress_prepend_size(bytes)
     } else {
         [&size[..], &zstd::bulk::compress(bytes, ZSTANDARD_LEVEL).ok()?].concat()
     };
@@ -34,7 +34,7 @@ pub(crate) fn original_size(packed: &[u8]) -> Option<usize> {
 pub(crate) fn decompress(packed: &[u8]) -> io::Result<Vec<u8>> {
     match original_size(packed).zip(packed.get(size_of::<u32>()..)) {
         Some((size, frame)) if frame.starts_with(&ZSTANDARD_MAGIC) => zstd::bulk::decompress(frame, size),
-        _ => lz4_flex::decompress_size_prepended(packed).map_err(io::Error::other),
+        _ => lz4_flex::block::decompress_size_prepended(packed).map_err(io::Error::other),
     }
 }
 

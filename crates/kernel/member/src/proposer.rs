@@ -446,7 +446,7 @@ async fn wait_until(time: Option<Instant>) {
 
 /// The size of a value in the log.
 pub(crate) fn encoded_bytes(value: &impl serde::Serialize) -> usize {
-    postcard::experimental::serialized_size(value).unwrap_or(usize::MAX)
+    postcard::serialized_size(value).unwrap_or(usize::MAX)
 }
 
 fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingCompletion>, usize) {

@@ -268,7 +268,7 @@ impl MemberStore {
 
     /// Saves the identity of this member. Durable on return.
     pub(crate) fn save_member(&self, identity: MemberIdentity) -> Result<(), StoreError> {
-        let bytes = postcard::to_allocvec(&identity).map_err(std::io::Error::other);
+        let bytes = postcard::to_vec(&identity).map_err(std::io::Error::other);
         self.records.put(
             RecordKind::Member,
             &bytes.context("encode the identity in", &self.directory)?,
@@ -306,7 +306,7 @@ impl MemberStore {
 
     /// Saves the fingerprint with which this member has had quorum. Durable on return.
     pub(crate) fn save_fingerprint(&self, fingerprint: MemberFingerprint) -> Result<(), StoreError> {
-        let bytes = postcard::to_allocvec(&fingerprint).map_err(std::io::Error::other);
+        let bytes = postcard::to_vec(&fingerprint).map_err(std::io::Error::other);
         let bytes = bytes.context("encode the fingerprint in", &self.directory)?;
         self.records.put(RecordKind::Fingerprint, &bytes)
     }

@@ -379,7 +379,7 @@ mod tests {
             let before = state.memory_bytes();
             state.apply_command(&command, &mut Vec::new());
             let growth = state.memory_bytes() - before;
-            let estimate = postcard::to_allocvec(&command).expect("bytes").len() + command.overhead_bytes();
+            let estimate = postcard::to_vec(&command).expect("bytes").len() + command.overhead_bytes();
             assert!(
                 (growth..2 * growth).contains(&(estimate as u64)),
                 "{estimate} for {growth}"
@@ -413,7 +413,7 @@ mod tests {
         let before = state.memory_bytes();
         state.apply_command(&command, &mut Vec::new());
         let growth = state.memory_bytes() - before;
-        let estimate = postcard::to_allocvec(&command).expect("bytes").len() + command.overhead_bytes();
+        let estimate = postcard::to_vec(&command).expect("bytes").len() + command.overhead_bytes();
         assert!(
             (growth..2 * growth).contains(&(estimate as u64)),
             "{estimate} for {growth}"

@@ -38,7 +38,7 @@ mod tests {
     #[test]
     fn frequent_texts_are_shared() {
         let entry = AclEntry::open();
-        let bytes = postcard::to_allocvec(&[&entry, &entry]).unwrap();
+        let bytes = postcard::to_vec(&[&entry, &entry]).unwrap();
         let [one, other]: [AclEntry; 2] = postcard::from_bytes(&bytes).unwrap();
         assert_eq!(one, entry);
         assert!(Arc::ptr_eq(&one.scheme, &other.scheme) && Arc::ptr_eq(&one.id, &other.id));

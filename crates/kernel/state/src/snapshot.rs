@@ -203,9 +203,7 @@ fn encode_blocks<'r>(mut records: impl Iterator<Item = SnapshotRecord<'r>>) -> i
 
 fn append_record(block: &mut Vec<u8>, record: &SnapshotRecord<'_>) {
     // Writing to memory cannot fail, and all records have a known length.
-    if let Ok(longer) = postcard::to_extend(record, std::mem::take(block)) {
-        *block = longer;
-    }
+    let _ = postcard::to_extend(record, block);
 }
 
 #[cfg(test)]

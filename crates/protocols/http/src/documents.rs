@@ -93,7 +93,7 @@ impl Document {
     /// The command that has last changed it; 0 if it does not exist.
     pub(crate) fn revision(&self, state: &State) -> Revision {
         match self.record() {
-            Some(id) => id.record_changed(state).map_or(Revision::ZERO, |zxid| zxid),
+            Some(id) => id.record_changed(state).unwrap_or(Revision::ZERO),
             None => state.node(&self.path).map_or(Revision::ZERO, |node| node.stat().mzxid),
         }
     }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 /// from every router. The encoding is private to each router.
 #[derive(Clone, Debug, Default)]
 pub struct RouteKey {
-    bytes: SmallVec<[u8; 64]>,
+    bytes: SmallVec<u8, 64>,
     uncacheable: bool,
 }
 
@@ -31,14 +31,14 @@ impl RouteKey {
             Some(text) => {
                 self.bytes.push(1);
                 self.push_number(text.len() as u64);
-                self.bytes.extend_from_slice(text.as_bytes());
+                self.bytes.extend(text.as_bytes());
             }
         }
     }
 
     /// Appends a number.
     pub fn push_number(&mut self, number: u64) {
-        self.bytes.extend_from_slice(&number.to_le_bytes());
+        self.bytes.extend(&number.to_le_bytes());
     }
 
     /// Marks the call as uncacheable: its routing result is computed again for each call, which looks at

@@ -72,7 +72,7 @@ fn map_to_object(value: &Value, converted: &mut HashMap<usize, ValueNode>) -> Va
 /// The class of the object that a map represents. Java's own map classes stay maps.
 fn class_of(map: &Map) -> Option<Arc<str>> {
     let class = map.get(CLASS_KEY)?.as_text()?;
-    Some(Arc::from(class)).filter(|_| !class.starts_with("java."))
+    (!class.starts_with("java.")).then(|| Arc::from(class))
 }
 
 /// The type of a list in the result of a generic call. As in Java, arrays of standard types keep their type,

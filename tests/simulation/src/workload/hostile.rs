@@ -104,7 +104,7 @@ impl Attacker {
     /// Keeps storing instances and configs of its own, in sizes that fit into any gap.
     async fn fill_state(self: Rc<Self>) {
         let mut grpc = NacosGrpcClient::new(route(&self.site));
-        for number in 0.. {
+        for number in 0..=u32::MAX {
             sleep(millis(10..200)).await;
             let (kind, body) = nacos::new_data(self.words.borrow().home, number);
             let response = grpc.call_and_collect_pushes(kind, body).await;

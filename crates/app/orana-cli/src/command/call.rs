@@ -143,7 +143,7 @@ impl CallCommand {
                     let mut done = Vec::new();
                     let (line, reference, arguments) = &*call;
                     while left
-                        .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
+                        .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(1))
                         .is_ok()
                     {
                         let report = line.call_once(reference, arguments).await;

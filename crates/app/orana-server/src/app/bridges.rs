@@ -19,7 +19,9 @@ impl NacosFeatures for RunningFeatures {
     ) -> BoxFuture<'a, Result<(), ApiError>> {
         Box::pin(async move {
             self.kernel.prepare_request(true).await?;
-            self.kernel.check_namespaces(caller, &[namespace.to_owned()], &[]).await
+            self.kernel
+                .check_namespaces(caller, std::slice::from_ref(namespace), &[])
+                .await
         })
     }
 

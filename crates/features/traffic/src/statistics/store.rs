@@ -257,7 +257,7 @@ impl SeriesStore {
                 .filter(|(_, totals)| totals.calls > 0)
                 .collect();
             if !rows.is_empty() {
-                self.write(&hour.to_string(), postcard::to_allocvec(&rows));
+                self.write(&hour.to_string(), postcard::to_vec(&rows));
                 self.save();
             }
         }
@@ -298,11 +298,11 @@ impl SeriesStore {
     pub(crate) fn save(&self) {
         let encoded = Some(self.series.lock())
             .filter(|series| !series.is_empty())
-            .map(|series| postcard::to_allocvec(&*series));
+            .map(|series| postcard::to_vec(&*series));
         encoded.into_iter().for_each(|encoded| self.write(RECENT_FILE, encoded));
     }
 
-    fn write(&self, name: &str, encoded: postcard::Result<Vec<u8>>) {
+    fn write(&self, name: &str, encoded: Result<Vec<u8>, impl std::error::Error + Send + Sync + 'static>) {
         let written = fs::create_dir_all(&self.directory).and_then(|()| {
             let rows = encoded.map_err(std::io::Error::other)?;
             fs::write(self.directory.join(name), [FORMAT, rows.as_slice()].concat())

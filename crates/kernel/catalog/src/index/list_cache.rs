@@ -10,7 +10,6 @@ use crate::Catalog;
 
 /// The memory of an entry besides its key and its list.
 const ENTRY_BYTES: usize = 128;
-const TYPICAL_LIST_BYTES: usize = 8 << 10;
 
 pub(crate) struct ListCache(RwLock<Cache<ListKey, CachedList, BySize>>);
 
@@ -40,8 +39,7 @@ impl Equivalent<ListKey> for str {
 
 impl ListCache {
     pub(crate) fn new(max_bytes: usize) -> ListCache {
-        let lists = max_bytes / TYPICAL_LIST_BYTES + 1;
-        ListCache(RwLock::new(Cache::with_weighter(lists, max_bytes as u64, BySize)))
+        ListCache(RwLock::new(Cache::with_weighter(max_bytes as u64, BySize)))
     }
 
     fn get(&self, key: &str, serial: u64) -> Option<Bytes> {

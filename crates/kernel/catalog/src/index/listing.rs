@@ -82,7 +82,7 @@ struct InstanceIdentity {
     process: Option<(Arc<str>, u32)>,
 }
 
-type GroupedEntries = IndexMap<InstanceIdentity, SmallVec<[Registration; 1]>, RandomState>;
+type GroupedEntries = IndexMap<InstanceIdentity, SmallVec<Registration, 1>, RandomState>;
 
 /// Collects the entries of a directory.
 struct ListingReader<'p> {

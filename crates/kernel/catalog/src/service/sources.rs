@@ -35,7 +35,7 @@ pub(crate) struct ApplicationProvider {
 
 impl ApplicationProvider {
     /// The ports at which consumers call a service. Without a metadata document, that can be any of its ports.
-    fn ports_of(&self, key: &ServiceKey, own_port: u16) -> SmallVec<[u16; 2]> {
+    fn ports_of(&self, key: &ServiceKey, own_port: u16) -> SmallVec<u16, 2> {
         let Some(offers) = self.services.as_ref().and_then(|services| services.get(key)) else {
             let listed = self.endpoints.iter().map(|endpoint| endpoint.port);
             return std::iter::once(own_port)

@@ -182,7 +182,7 @@ impl EventLog {
         {
             let start = pending.encoded.len();
             // Writing to memory cannot fail.
-            let _ = postcard::to_io(record, &mut pending.encoded);
+            let _ = postcard::to_extend(record, &mut pending.encoded);
             let size = pending.encoded.len() - start;
             pending.shares.add(account, size);
         }
@@ -650,7 +650,7 @@ mod tests {
                     account: Some(AccountId::new(user)),
                     origin: ChangeOrigin::Log,
                 };
-                postcard::to_io(&LogRecord::Instance(entry), &mut event_log.pending.lock().encoded).unwrap();
+                postcard::to_extend(&LogRecord::Instance(entry), &mut event_log.pending.lock().encoded).unwrap();
                 event_log.flush();
             };
             let query = EventQuery {

@@ -73,7 +73,7 @@ type RawAnswer = MemberAnswer<Result<Vec<u8>, PeerError>>;
 impl QueryEncoding {
     fn encode(self, value: &impl Serialize) -> Result<Vec<u8>, CallError> {
         match self {
-            QueryEncoding::Postcard => postcard::to_allocvec(value).map_err(CallError::invalid_message),
+            QueryEncoding::Postcard => postcard::to_vec(value).map_err(CallError::invalid_message),
             QueryEncoding::Json => serde_json::to_vec(value).map_err(CallError::invalid_message),
         }
     }

@@ -145,7 +145,7 @@ impl DiskReserve {
         let fits_journal_reserve = || {
             let needed = bytes as u64 + ENTRY_OVERHEAD_BYTES;
             self.journal_reserve
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(needed))
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(needed))
                 .is_ok()
         };
         if free >= limit || (is_essential && fits_journal_reserve()) {

@@ -177,7 +177,7 @@ impl PeerConnection {
     /// # Errors
     /// [`PeerError`]
     pub async fn renew_hello(&self, hello: &PeerHello, timeout: Duration) -> Result<(), PeerError> {
-        let body = postcard::to_allocvec(hello).map_err(CallError::invalid_message)?;
+        let body = postcard::to_vec(hello).map_err(CallError::invalid_message)?;
         self.call(HELLO_METHOD, body, timeout).await.map(drop)
     }
 
@@ -237,7 +237,7 @@ async fn exchange_hello(
         kind: FrameKind::Request,
         method: HELLO_METHOD,
         number: 0,
-        body: postcard::to_allocvec(hello).map_err(Error::other)?,
+        body: postcard::to_vec(hello).map_err(Error::other)?,
     };
     request.write(stream).await?;
     stream.flush().await?;

@@ -189,8 +189,8 @@ async fn receive_hello(
         .map_err(|error| Error::new(ErrorKind::InvalidData, format!("no valid handshake: {error}")))?;
     let admitted = service.admit(&peer).map(|()| incarnations.record(&peer));
     let (kind, body) = match &admitted {
-        Ok(_) => (FrameKind::Response, postcard::to_allocvec(&service.hello())),
-        Err(rejection) => (FrameKind::Failure, postcard::to_allocvec(rejection)),
+        Ok(_) => (FrameKind::Response, postcard::to_vec(&service.hello())),
+        Err(rejection) => (FrameKind::Failure, postcard::to_vec(rejection)),
     };
     let response = Frame {
         kind,
@@ -258,7 +258,7 @@ async fn execute_calls(
             active_at = tokio::time::Instant::now();
             let (kind, body) = match result {
                 Ok(body) => (FrameKind::Response, body),
-                Err(error) => (FrameKind::Failure, postcard::to_allocvec(&error).map_err(Error::other)?),
+                Err(error) => (FrameKind::Failure, postcard::to_vec(&error).map_err(Error::other)?),
             };
             let response = Frame {
                 kind,

@@ -223,7 +223,7 @@ impl RaftEngine {
         request: &impl Serialize,
     ) -> BoxFuture<Result<(), LeaderError>> {
         let sent = async {
-            let body = postcard::to_allocvec(request).map_err(CallError::invalid_message)?;
+            let body = postcard::to_vec(request).map_err(CallError::invalid_message)?;
             let connection = self.context.links.connected(leader, ConnectionPurpose::Log)?;
             connection.send(super::method::PROPOSE, body).await
         };
@@ -418,7 +418,7 @@ pub(super) fn config() -> Config {
         // A member whose connections were lost does not disturb the others when it returns.
         enable_pre_vote: Some(true),
         // Writes wait for this delay after a quorum has returned. The default grows to one second.
-        backoff: "50ms 100ms ...200ms".into(),
+        backoff: Some("50ms 100ms ...200ms".into()),
         // Each entry is already a batch.
         max_payload_entries: 64,
         // The maintenance task triggers snapshots, by log size and number of entries.

@@ -11,7 +11,7 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
@@ -87,8 +87,9 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
     }
 }
 
-type AppendOutcome = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
-type AppendResponse = Result<AppendEntriesResponse<TypeConfig>, Unreachable<TypeConfig>>;
+type AppendOutcome = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
+/// The form of an [`AppendResult`] between members. After a conflict, the leader searches for the matching entry.
+type AppendResponse = StreamAppendResult<TypeConfig>;
 
 impl PeerClient {
     /// Returns once the request's order on the connection is fixed. The returned future yields the response.
@@ -96,15 +97,15 @@ impl PeerClient {
         &self,
         purpose: ConnectionPurpose,
         request: &AppendEntriesRequest<TypeConfig>,
-    ) -> BoxFuture<'static, AppendResponse> {
+    ) -> BoxFuture<'static, AppendOutcome> {
         let sending = async {
             let capacity = if request.entries.is_empty() {
                 0
             } else {
                 ENTRIES_CAPACITY
             };
-            let body =
-                postcard::to_extend(request, Vec::with_capacity(capacity)).map_err(CallError::invalid_message)?;
+            let mut body = Vec::with_capacity(capacity);
+            postcard::to_extend(request, &mut body).map_err(CallError::invalid_message)?;
             let connection = self.links.connected(self.member, purpose)?;
             connection.send(method::APPEND_ENTRIES, body).await
         };
@@ -112,9 +113,11 @@ impl PeerClient {
             Ok(response) => Box::pin(async move {
                 let response = tokio::time::timeout(ENTRIES_TIMEOUT, response).await;
                 let response = response.unwrap_or(Err(PeerError::TimedOut(ENTRIES_TIMEOUT)));
-                decode(&response.map_err(|error| Unreachable::new(&error))?).map_err(|error| Unreachable::new(&error))
+                let response = response.map_err(|error| Unreachable::new(&error))?;
+                let response: AppendResponse = decode(&response).map_err(|error| Unreachable::new(&error))?;
+                Ok(response.map_err(Into::into))
             }),
-            Err(error) => Box::pin(std::future::ready(Err(Unreachable::new(&error)))),
+            Err(error) => Box::pin(std::future::ready(Err(Unreachable::new(&error).into()))),
         }
     }
 
@@ -134,12 +137,8 @@ impl PeerClient {
 impl RaftNetworkV2<TypeConfig> for PeerClient {
     type SnapshotData = SnapshotReader;
 
-    async fn append_entries(
-        &mut self,
-        request: AppendEntriesRequest<TypeConfig>,
-        _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        Ok(self.start_append(ConnectionPurpose::Log, &request).await.await?)
+    async fn append_entries(&mut self, request: AppendEntriesRequest<TypeConfig>, _option: RPCOption) -> AppendOutcome {
+        self.start_append(ConnectionPurpose::Log, &request).await.await
     }
 
     /// Sends heartbeats and entries. Further requests follow before the response, so that a member has the
@@ -163,12 +162,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             if !request.entries.is_empty() {
                 purpose = ConnectionPurpose::Log;
             }
-            async move {
-                let previous = request.prev_log_id;
-                let last = request.entries.last().map(|entry| entry.log_id).or(previous);
-                let response = this.start_append(purpose, &request).await;
-                async move { AppendOutcome::Ok(response.await?.into_stream_result(previous, last)) }
-            }
+            async move { this.start_append(purpose, &request).await }
         });
         let outcomes: BoxStream<'s, AppendOutcome> = Box::pin(started.buffered(MAX_PIPELINED_REQUESTS));
         Box::pin(std::future::ready(Ok(outcomes)))
@@ -270,7 +264,10 @@ impl RaftService {
     /// The reason for which it failed.
     pub(super) async fn call(&self, method: u8, body: Vec<u8>) -> CallResult {
         match method {
-            method::APPEND_ENTRIES => respond(self.raft.append_entries(request(&body)?).await),
+            method::APPEND_ENTRIES => {
+                let appended = self.raft.append_entries(request(&body)?).await;
+                respond::<AppendResponse, _>(appended.map(|result| result.map_err(Into::into)))
+            }
             method::VOTE => respond(self.raft.vote(request(&body)?).await),
             method::PRE_VOTE => respond(self.raft.pre_vote(request(&body)?).await),
             method::TRANSFER_LEADER => respond(self.raft.handle_transfer_leader(request(&body)?).await),
@@ -363,7 +360,7 @@ fn respond<T: Serialize, E: std::fmt::Display>(result: Result<T, E>) -> CallResu
 }
 
 fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_allocvec(value).map_err(io::Error::other)
+    postcard::to_vec(value).map_err(io::Error::other)
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

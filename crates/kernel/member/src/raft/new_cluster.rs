@@ -137,5 +137,5 @@ pub(crate) fn read_commands(store: &MemberStore, index: u64) -> Result<Option<Co
 pub(super) const FIRST_LEADER: LeaderId<u64, u64> = LeaderId { term: 0, node_id: 0 };
 
 fn encode(value: &impl serde::Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("numbers and texts have an encoding")
+    postcard::to_vec(value).expect("numbers and texts have an encoding")
 }

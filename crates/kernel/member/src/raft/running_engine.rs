@@ -112,7 +112,7 @@ impl EngineContext {
             return;
         };
         let request = TransferLeaderRequest::<TypeConfig>::new(last.vote, *next, *log);
-        let Ok(body) = postcard::to_allocvec(&request) else {
+        let Ok(body) = postcard::to_vec(&request) else {
             return;
         };
         let tell = |member: u64| {

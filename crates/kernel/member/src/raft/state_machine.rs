@@ -132,7 +132,7 @@ impl RaftSnapshotBuilder<TypeConfig> for ReplicaSnapshotBuilder {
         // Move the copy into the writing thread, so that it is also freed there.
         let (state, store) = (std::mem::take(&mut self.state), self.store.clone());
         let last_log_id = self.meta.last_log_id;
-        let meta = postcard::to_allocvec(&self.meta).map_err(io::Error::other)?;
+        let meta = postcard::to_vec(&self.meta).map_err(io::Error::other)?;
         let index = state.index();
         let written = crate::runtime::blocking::spawn_blocking(move || -> Result<_, StoreError> {
             let (writer, bytes) = write_state(&state, meta, &store)?;
@@ -188,7 +188,7 @@ pub(super) fn save_unwritten_entries(state: &State, applied: &RaftSnapshotMeta, 
     // Other entries at this place were never committed. The engine removes the earlier ones.
     store.truncate_from(last.index)?;
     if saved < Some(last) {
-        let meta = postcard::to_allocvec(applied).map_err(io::Error::other)?;
+        let meta = postcard::to_vec(applied).map_err(io::Error::other)?;
         write_state(state, meta, store)?.0.finish()?;
     }
     Ok(())
@@ -237,7 +237,7 @@ mod tests {
         save_unwritten_entries(&State::new(), &applied, &store)?;
         assert_eq!(store.snapshots().len(), 1, "a second attempt has nothing to do");
 
-        store.purge_through(8, &postcard::to_allocvec(&last)?)?;
+        store.purge_through(8, &postcard::to_vec(&last)?)?;
         save_unwritten_entries(&State::new(), &applied, &store)?;
         assert_eq!(store.snapshots().len(), 1, "the log continues the snapshot");
         Ok(())

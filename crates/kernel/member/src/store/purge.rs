@@ -33,7 +33,7 @@ impl PurgePoint {
     }
 
     pub(super) fn write(&self, records: &RecordStore) -> Result<(), StoreError> {
-        let bytes = postcard::to_allocvec(self)
+        let bytes = postcard::to_vec(self)
             .map_err(std::io::Error::other)
             .context("encode the purge point in", records.path())?;
         records.put(RecordKind::Purged, &bytes)

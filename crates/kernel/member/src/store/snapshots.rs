@@ -159,7 +159,7 @@ impl SnapshotStore {
 
     fn write_record(&self, kept: &[(SnapshotHeader, Arc<SnapshotFile>)]) -> Result<(), StoreError> {
         let headers: Vec<&SnapshotHeader> = kept.iter().map(|(header, _)| header).collect();
-        let described = postcard::to_allocvec(&headers)
+        let described = postcard::to_vec(&headers)
             .map_err(std::io::Error::other)
             .context("encode the snapshot metadata in", &self.directory)?;
         self.records.put(RecordKind::Snapshot, &described)

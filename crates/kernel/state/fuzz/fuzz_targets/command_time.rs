@@ -257,7 +257,7 @@ fn measure(steps: &[Step], scale: usize) -> (Duration, f64) {
             payer: None,
             action,
         };
-        let command_bytes = postcard::experimental::serialized_size(&command).expect("an encoding");
+        let command_bytes = postcard::serialized_size(&command).expect("an encoding");
         let bytes = command_bytes as u64 + state.memory_bytes();
         let started = Instant::now();
         state.apply_command(&command, &mut Vec::new());

@@ -350,6 +350,6 @@ impl State {
             canaries,
         };
         // Writing to memory cannot fail.
-        self.append_audit_entry(area, &postcard::to_allocvec(&entry).unwrap_or_default());
+        self.append_audit_entry(area, &postcard::to_vec(&entry).unwrap_or_default());
     }
 }

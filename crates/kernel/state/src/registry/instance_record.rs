@@ -103,8 +103,9 @@ impl InstanceRecord {
 
     /// The bytes of [`Registration::record`](crate::Registration::record).
     pub fn encode(&self) -> Vec<u8> {
+        let mut plain = Vec::with_capacity(96);
         // Writing to memory cannot fail, and all fields have a known length.
-        let plain = postcard::to_extend(&(FORMAT, self), Vec::with_capacity(96)).unwrap_or_default();
+        let _ = postcard::to_extend(&(FORMAT, self), &mut plain);
         if plain.len() < MIN_COMPRESSED_BYTES {
             return plain;
         }
@@ -115,8 +116,8 @@ impl InstanceRecord {
             facts: facts_of(self.weight, self.enabled, self.healthy),
             field_bytes: fields.len(),
         };
-        let mut compressed = postcard::to_allocvec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
-        compressed.extend(lz4_flex::compress(fields));
+        let mut compressed = postcard::to_vec(&(COMPRESSED_FORMAT, head)).unwrap_or_default();
+        compressed.extend(lz4_flex::block::compress(fields));
         if compressed.len() < plain.len()
             && plain.len() <= MAX_STORED_RATIO * compressed.len().max(MIN_COMPRESSED_BYTES)
         {
@@ -200,7 +201,7 @@ fn decompress_fields(record: &[u8]) -> Option<Vec<u8>> {
     if head.field_bytes / MAX_COMPRESSION_RATIO > compressed.len() {
         return None;
     }
-    lz4_flex::decompress(compressed, head.field_bytes).ok()
+    lz4_flex::block::decompress(compressed, head.field_bytes).ok()
 }
 
 #[cfg(test)]

@@ -298,7 +298,7 @@ impl InstanceSetting {
 
     fn encode(&self) -> Vec<u8> {
         // Writing to memory cannot fail, and all fields have a known length.
-        postcard::to_allocvec(&(FORMAT, self)).unwrap_or_default()
+        postcard::to_vec(&(FORMAT, self)).unwrap_or_default()
     }
 
     fn decode(bytes: &[u8]) -> Option<InstanceSetting> {

@@ -410,7 +410,7 @@ fn the_encoding_and_the_effect_of_each_command_match_the_golden_log() {
     let mut text = String::new();
     for (command, (outcome, digest)) in commands.iter().zip(replay(&commands)) {
         is_covered(command);
-        let bytes = postcard::to_stdvec(command).expect("a command can be written");
+        let bytes = postcard::to_vec(command).expect("a command can be written");
         assert_eq!(postcard::from_bytes::<Command>(&bytes).as_ref(), Ok(command));
         let result = outcome
             .result

@@ -99,7 +99,8 @@ pub(super) async fn respond(channel: &ClientChannel, origin: ClientOrigin, paylo
     // After the login, so that strangers take no place in a queue.
     let _running_write = match wait_for_turn(&adapter.scheduler, &connection, &request).await {
         Ok(running_write) => running_write,
-        Err(rejection) => return rejection.into(),
+        // The Java client repeats a request only after a response of this class (`RpcClient.request`).
+        Err(overloaded) => return error(OVER_LIMIT, &overloaded.to_string()),
     };
     let context = RequestContext {
         adapter,
@@ -182,12 +183,12 @@ fn priority(request: &ClientRequest, is_resubscribing: bool) -> Option<RequestPr
     }
 }
 
-/// Waits until a request may start. The error is the response to a request that is shed.
+/// Waits until a request may start. Fails only for a client that retries.
 async fn wait_for_turn<'s>(
     scheduler: &'s Scheduler,
     connection: &ClientConnection,
     request: &ClientRequest,
-) -> Result<Option<RunningWrite<'s>>, Payload> {
+) -> Result<Option<RunningWrite<'s>>, Overloaded> {
     let Some(priority) = priority(request, connection.is_resubscribing()) else {
         return Ok(None);
     };
@@ -200,13 +201,7 @@ async fn wait_for_turn<'s>(
         Err(Overloaded) => {
             scheduler.record_shed(priority);
             sleep_until(arrived_at + MIN_REJECTION_TIME).await;
-            // The Java client repeats a request only after a response of this class (`RpcClient.request`).
-            Err(encode_failure(
-                "ErrorResponse",
-                FAILURE,
-                OVER_LIMIT,
-                &Overloaded.to_string(),
-            ))
+            Err(Overloaded)
         }
     }
 }

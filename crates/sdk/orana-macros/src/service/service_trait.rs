@@ -193,7 +193,7 @@ impl TraitMethod {
         let (output, value, returns_stream) = return_types(signature)?;
         let mut arguments = signature.inputs.iter_mut();
         match arguments.next() {
-            Some(FnArg::Receiver(receiver)) if receiver.reference.is_some() && receiver.mutability.is_none() => {}
+            Some(FnArg::Receiver(receiver)) if matches!(receiver.kind, syn::ReceiverKind::Reference(_, _, None)) => {}
             _ => {
                 let message = "the first parameter of a service method must be `&self`";
                 return reject(&signature.ident, message);

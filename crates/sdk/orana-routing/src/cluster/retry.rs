@@ -54,7 +54,7 @@ impl RetryBudget {
         if let Some(earned) = self.credit_per_call {
             let earn = |credit: i64| (credit < MAX_CREDIT).then(|| (credit + earned).min(MAX_CREDIT));
             // An error means that the credit is at its maximum.
-            let _ = self.credit.fetch_update(Ordering::Relaxed, Ordering::Relaxed, earn);
+            let _ = self.credit.try_update(Ordering::Relaxed, Ordering::Relaxed, earn);
         }
     }
 
@@ -65,7 +65,7 @@ impl RetryBudget {
         }
         let spend = |credit: i64| (credit >= RETRY_COST).then(|| credit - RETRY_COST);
         self.credit
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, spend)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, spend)
             .is_ok()
     }
 }

@@ -228,7 +228,7 @@ impl OutlierDetector {
             // An error means that the counter is 0 already.
             let _ = record
                 .ejections
-                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement);
+                .try_update(Ordering::Relaxed, Ordering::Relaxed, decrement);
         }
         let hosts = u32::try_from(rates.len()).unwrap_or(u32::MAX);
         if hosts < self.settings.minimum_hosts.max(2) {

@@ -186,7 +186,7 @@ impl FailureBackoff {
         // An error means that the counter is at its maximum.
         let _ = self
             .failures
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, increment);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, increment);
     }
 
     /// Whether other providers should be preferred.
@@ -223,7 +223,7 @@ impl LatencyAverage {
             let before = average.checked_sub(1).unwrap_or(micros);
             Some(before.midpoint(micros) + 1)
         };
-        let _ = self.average.fetch_update(Ordering::Relaxed, Ordering::Relaxed, mix);
+        let _ = self.average.try_update(Ordering::Relaxed, Ordering::Relaxed, mix);
     }
 
     /// The average, halved for each `half_life` since the last response.

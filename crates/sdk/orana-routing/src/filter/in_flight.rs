@@ -29,7 +29,7 @@ impl InFlightCounter {
     /// [`InFlightCounter::decrement`].
     pub(super) fn try_increment(&self, limit: u32) -> bool {
         let more = |count: u32| (count < limit).then_some(count.saturating_add(1));
-        self.0.fetch_update(Ordering::AcqRel, Ordering::Relaxed, more).is_ok()
+        self.0.try_update(Ordering::AcqRel, Ordering::Relaxed, more).is_ok()
     }
 
     /// Ends a call that [`InFlightCounter::try_increment`] has counted.

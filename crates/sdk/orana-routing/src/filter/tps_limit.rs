@@ -126,7 +126,7 @@ impl TokenBucket {
             (full_at - now <= self.refill_nanos).then_some(full_at)
         };
         self.full_at
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, take_token)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, take_token)
             .is_ok()
     }
 }

@@ -218,7 +218,7 @@ fn was_never_processed(error: &legacy::Error) -> bool {
 }
 
 fn parse_proxy(url: &Secret) -> Result<Intercept, HttpError> {
-    let matcher = Matcher::builder().all(url.expose()).build();
+    let matcher = Matcher::builder().all(url.expose()).build_lossy();
     let proxy = matcher.intercept(&Uri::from_static("http://server"));
     proxy
         .filter(|proxy| is_http(proxy.uri()))

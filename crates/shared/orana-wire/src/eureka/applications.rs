@@ -97,7 +97,7 @@ pub fn decode_registration(format: DocumentFormat, bytes: &[u8]) -> Result<Insta
             let text = std::str::from_utf8(bytes).map_err(|error| EurekaDecodeError::Xml(error.to_string()))?;
             let (root, value) = read_document(text).map_err(|error| EurekaDecodeError::Xml(error.to_string()))?;
             let read = |value: serde_json::Value| LenientObject::deserialize(value).map(|fields| fields.0).ok();
-            Some(value).filter(|_| root == "instance").and_then(read)
+            (root == "instance").then_some(value).and_then(read)
         }
     };
     let fields = fields.ok_or(EurekaDecodeError::Missing("instance"))?;

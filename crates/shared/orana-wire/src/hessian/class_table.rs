@@ -21,7 +21,7 @@ pub(super) struct ClassOrigin(usize);
 /// The classes of one stream. The index of a class is its number on the wire.
 #[derive(Debug, Default)]
 pub(super) struct ClassTable {
-    definitions: SmallVec<[WrittenClass; 4]>,
+    definitions: SmallVec<WrittenClass, 4>,
     /// Index of all definitions, once there are more than `MAX_LINEAR_SEARCH`.
     index: Option<Box<ClassIndex>>,
 }

@@ -45,7 +45,7 @@ pub struct Decoder<'a> {
     /// Number of bytes that were read again because of references.
     replayed: usize,
     /// The start of each container, by its number.
-    pub(super) container_positions: SmallVec<[StreamPosition; 12]>,
+    pub(super) container_positions: SmallVec<StreamPosition, 12>,
     /// The containers that were read as [`Value`](super::Value)s, by their number.
     pub(super) nodes: Vec<Option<ValueNode>>,
     pub(super) definitions: DefinitionTable<'a>,

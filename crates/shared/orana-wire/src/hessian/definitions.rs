@@ -17,10 +17,10 @@ use super::value::Class;
 /// The types and classes of one stream, by their number.
 #[derive(Debug, Default)]
 pub(super) struct DefinitionTable<'a> {
-    pub(super) types: SmallVec<[StreamName<'a>; 2]>,
-    pub(super) classes: SmallVec<[ReadClass<'a>; 3]>,
+    pub(super) types: SmallVec<StreamName<'a>, 2>,
+    pub(super) classes: SmallVec<ReadClass<'a>, 3>,
     /// The fields of all classes, class by class.
-    fields: SmallVec<[StreamName<'a>; 24]>,
+    fields: SmallVec<StreamName<'a>, 24>,
 }
 
 /// A name in the stream.
@@ -153,7 +153,7 @@ impl<'a> Decoder<'a> {
             known.ok_or(DecodeError::Type(index))?
         };
         let name = self.definitions.types.get(number).map_or("", StreamName::as_str);
-        Ok(Some(number).filter(|_| !name.is_empty()))
+        Ok((!name.is_empty()).then_some(number))
     }
 
     #[inline]

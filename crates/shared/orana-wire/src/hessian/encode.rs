@@ -298,7 +298,7 @@ impl<'b> Encoder<'b> {
     /// Appends a value of any kind. A node that this encoder has already written becomes a reference.
     pub fn value(&mut self, value: &Value) -> Result<(), EncodeError> {
         // An explicit stack instead of recursion, because a graph can be nested very deeply.
-        let mut open: SmallVec<[(ValueNode, usize); 8]> = SmallVec::new();
+        let mut open: SmallVec<(ValueNode, usize), 8> = SmallVec::new();
         open.extend(self.start_value(value)?.map(|node| (node, 0)));
         while let Some((node, next)) = open.last_mut() {
             let content = node.content().ok_or(EncodeError::Unfilled)?;

@@ -15,7 +15,7 @@ const MAX_LINEAR_SEARCH: usize = 8;
 #[derive(Debug)]
 pub(super) enum RefTable<K> {
     /// Most streams have few entries.
-    Few(SmallVec<[(K, i32); MAX_LINEAR_SEARCH]>),
+    Few(SmallVec<(K, i32), MAX_LINEAR_SEARCH>),
     /// All entries of a larger table.
     Many(HashMap<K, i32, RandomState>),
 }

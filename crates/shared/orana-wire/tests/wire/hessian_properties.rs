@@ -91,7 +91,11 @@ fn content(form: Form, values: Vec<Value>) -> NodeContent {
     match form {
         Form::List(kind) => NodeContent::List(List { kind, items: values }),
         Form::Map(kind) => {
-            let entries = values.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone()));
+            let entries = values
+                .as_chunks::<2>()
+                .0
+                .iter()
+                .map(|pair| (pair[0].clone(), pair[1].clone()));
             NodeContent::Map(Map {
                 kind,
                 entries: entries.collect(),

@@ -303,7 +303,8 @@ fn origin(entry: &RaftEntry) -> Option<BatchOrigin> {
 fn append(shared: &SharedLog, entries: &[RaftEntry], capacity: &mut usize) -> io::Result<()> {
     let mut encoded = Vec::with_capacity(entries.len());
     for entry in entries {
-        let bytes = postcard::to_extend(entry, Vec::with_capacity(*capacity)).map_err(io::Error::other)?;
+        let mut bytes = Vec::with_capacity(*capacity);
+        postcard::to_extend(entry, &mut bytes).map_err(io::Error::other)?;
         *capacity = bytes.len().max(*capacity - *capacity / 8);
         encoded.push((entry.log_id.index, bytes));
     }

@@ -358,7 +358,7 @@ fn a_learner_without_data_cannot_vote() {
     let rejected = runtime_of(leader).block_on(async {
         let limit = WAIT_LIMIT;
         let connection = PeerConnection::open(&TcpTransport, &leader.address, &hello, limit).await;
-        let request = postcard::to_allocvec(&(learner, addresses)).expect("a request");
+        let request = postcard::to_vec(&(learner, addresses)).expect("a request");
         let joined = connection.expect("a connection").call(JOIN, request, limit).await;
         let joined: Result<(), ChangeError> = postcard::from_bytes(&joined.expect("a response")).expect("a result");
         joined.expect("the learner is added");

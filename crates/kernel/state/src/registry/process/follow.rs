@@ -82,7 +82,7 @@ impl EntryParts<'_> {
             connection: self.connection,
             ..Evidence::default()
         };
-        let hash = |text: &str| Some(xxh3_64(text.as_bytes())).filter(|_| !text.is_empty());
+        let hash = |text: &str| (!text.is_empty()).then_some(xxh3_64(text.as_bytes()));
         if self.kind == InstanceKind::DubboProvider {
             evidence.started_at = encoded_parameter(&self.name, "timestamp%3D").parse().ok();
             evidence.application = hash(self.application());

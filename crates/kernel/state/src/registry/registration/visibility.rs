@@ -132,7 +132,7 @@ impl State {
 
     fn store_kind_counts(&mut self, directory: NodeSlot, counts: KindCounts) {
         // Writing to memory cannot fail.
-        let data = postcard::to_allocvec(&counts).unwrap_or_default();
+        let data = postcard::to_vec(&counts).unwrap_or_default();
         let previous = self.tree.node_mut(directory).data.replace(ArcBytes::from(&data[..]));
         self.bytes = self.bytes + data.len() as u64 - previous.map_or(0, |data| data.len() as u64);
     }

@@ -95,10 +95,7 @@ impl OranaSettings {
     pub(super) fn events_target(&self, lease: Option<&str>) -> String {
         let address = self.client_address.map(|address| address.to_string());
         let parameters = [
-            (
-                "namespace",
-                Some(&*self.namespace).filter(|_| !self.namespace.is_public()),
-            ),
+            ("namespace", (!self.namespace.is_public()).then_some(&*self.namespace)),
             ("application", self.application.as_deref()),
             ("address", address.as_deref()),
             ("lease", lease),

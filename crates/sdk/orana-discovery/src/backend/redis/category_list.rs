@@ -70,7 +70,7 @@ impl RedisCategoryList {
         let mut changed = false;
         let mut present = HashSet::with_capacity(fields.len() / 2);
         self.next_expiry = None;
-        for pair in fields.chunks_exact(2) {
+        for pair in fields.as_chunks::<2>().0 {
             let [Value::BulkString(field), Value::BulkString(value)] = pair else {
                 skipped.add(|| "an entry that is not text".to_owned());
                 continue;

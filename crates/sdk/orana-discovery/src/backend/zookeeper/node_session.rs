@@ -51,7 +51,7 @@ impl<R: NodeWatchRequest> ZooKeeperSessionHandler for NodeSessionHandler<R> {
                     }
                 }
                 Some(()) = watchers.next() => {}
-                else => return std::future::pending().await,
+                else => std::future::pending().await,
             }
         }
     }

@@ -114,7 +114,7 @@ impl MonitorSource {
         let mean = |old: u64| Some(if old == 0 { concurrent } else { (old + concurrent) / 2 });
         let _ = counters
             .concurrent
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, mean);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, mean);
         counters.max_concurrent.fetch_max(concurrent, Ordering::Relaxed);
     }
 

@@ -114,7 +114,7 @@ fn expired_fields(reply: &Value, limit: i64, pool: &UrlPool) -> Vec<Arc<str>> {
     let Value::Array(fields) = reply else {
         return Vec::new();
     };
-    let pairs = fields.chunks_exact(2).filter_map(|pair| match pair {
+    let pairs = fields.as_chunks::<2>().0.iter().filter_map(|pair| match pair {
         [Value::BulkString(field), Value::BulkString(value)] => Some((field, value)),
         _ => None,
     });
