@@ -19,6 +19,9 @@ pub mod sdk_drill;
 pub mod servers;
 mod test_tier;
 
+// A dependency only for its features: otherwise the SDK's tests would make `cargo test` compile the server again.
+use config as _;
+
 pub use clients::tree::TreeClient;
 pub use interop::interop_process::InteropProcess;
 pub use interop::program::{GoProgram, InteropProgram, JavaProgram, NodeProgram, PythonProgram};

@@ -36,12 +36,10 @@ pub fn orana_binary() -> anyhow::Result<PathBuf> {
         Some(path) => std::path::absolute(path)?,
         None => {
             let program = env::current_exe()?;
-            // Cargo puts tests into the subdirectory `deps`.
-            let directory = program
-                .ancestors()
-                .skip(1)
-                .find(|directory| !directory.ends_with("deps"));
-            directory.unwrap_or(&program).join("orana")
+            // Cargo puts tests several levels below the programs of their profile.
+            let mut candidates = program.ancestors().skip(1).map(|directory| directory.join("orana"));
+            let found = candidates.find(|candidate| candidate.is_file());
+            found.unwrap_or_else(|| program.with_file_name("orana"))
         }
     };
     anyhow::ensure!(

@@ -137,7 +137,7 @@ pub(super) fn request(target: &Address<'_>, path: &str, headers: &[(String, Stri
         .header(header::CONNECTION, "close");
     let mut request = request.body(String::new()).ok()?;
     for (name, value) in headers {
-        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::from_bytes(value.as_bytes())) {
             request.headers_mut().insert(name, value);
         }
     }

@@ -167,7 +167,10 @@ mod tests {
         let proxies = TrustedProxies(vec!["10.0.0.0/24".parse().unwrap()]);
         let mut headers = HeaderMap::new();
         for (name, value) in lines.lines().filter_map(|line| line.split_once(": ")) {
-            headers.append(name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
+            headers.append(
+                name.parse::<HeaderName>().unwrap(),
+                value.as_bytes().try_into().unwrap(),
+            );
         }
         let route = ClientRoute {
             client: SocketAddr::new(peer.parse().unwrap(), 1),

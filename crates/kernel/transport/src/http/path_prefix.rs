@@ -64,7 +64,7 @@ fn rewrite(headers: &mut HeaderMap, name: HeaderName, change: impl Fn(&str) -> S
         return;
     };
     for value in entry.iter_mut() {
-        if let Ok(changed) = HeaderValue::try_from(change(&String::from_utf8_lossy(value.as_bytes()))) {
+        if let Ok(changed) = HeaderValue::try_from(change(&String::from_utf8_lossy(value.as_bytes())).into_bytes()) {
             *value = changed;
         }
     }

@@ -20,7 +20,7 @@ use prometheus_client::registry::Registry;
 use tokio::time::Instant;
 
 use self::counters::{MethodCounters, ProcessingCall};
-use self::encoder::{MetricsCollector, escape_label};
+use self::encoder::MetricsCollector;
 pub(crate) use self::registry::DirectoryCounts;
 use self::registry::RegistryMetrics;
 use crate::bounded_map::{BoundedMap, OTHERS};
@@ -80,7 +80,7 @@ impl Metrics {
     /// Adds all metrics to a registry of the crate `prometheus-client`, together with other metrics of
     /// the program.
     pub fn register(&self, registry: &mut Registry) {
-        let application = ("application_name".into(), escape_label(&self.0.application).into());
+        let application = ("application_name".into(), self.0.application.to_string().into());
         let registry = registry
             .sub_registry_with_prefix("dubbo")
             .sub_registry_with_label(application);

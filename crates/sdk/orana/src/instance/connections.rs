@@ -212,7 +212,8 @@ mod tests {
         let port = start_server(8);
         for sent in [
             "",
-            "PRI * HTTP/2",
+            // hyper rejects a longer part of the HTTP/2 preface at once, as an unknown version of HTTP/1.
+            "PRI * HTTP/",
             "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
             "GET / HTTP/1.1\r\nHo",
             "GET / HTTP/1.1\r\n\r\nGET / HTTP/1.1\r\nHo",

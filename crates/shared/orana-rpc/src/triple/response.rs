@@ -153,7 +153,10 @@ pub(super) fn status_text(error: &RpcError) -> &str {
 
 /// Adds a header. Values that HTTP does not allow are left out; attachments never have such.
 pub(super) fn insert(headers: &mut HeaderMap, name: &str, value: &str) {
-    if let (Ok(name), Ok(value)) = (HeaderName::from_bytes(name.as_bytes()), HeaderValue::from_str(value)) {
+    if let (Ok(name), Ok(value)) = (
+        HeaderName::from_bytes(name.as_bytes()),
+        HeaderValue::from_bytes(value.as_bytes()),
+    ) {
         headers.insert(name, value);
     }
 }

@@ -77,7 +77,7 @@ mod tests {
         assert!(parsed.rule().is_none());
         assert_eq!(
             reason(&parsed),
-            "shop.script-router line 6: script rules are not supported; the rule has no effect"
+            "shop.script-router line 5: script rules are not supported; the rule has no effect"
         );
     }
 

@@ -17,7 +17,7 @@ use crate::call_outcome::CallOutcome::{
     self, Business, Codec, Limit, Network, NotCalled, Refused, Success, Timeout, Unavailable, Unknown,
 };
 
-/// Names and escaped values.
+/// Names and values.
 pub(super) type Labels = Vec<(&'static str, String)>;
 
 /// A value with its type. All values of a metric have the same type.
@@ -181,7 +181,7 @@ impl MetricsStore {
         for service in self.services().iter().filter(|service| service.provider == provider) {
             for (method, counters) in service.methods.entries() {
                 let mut labels = service_labels(&service.key);
-                labels.insert(1, ("method", escape_label(&method)));
+                labels.insert(1, ("method", method.to_string()));
                 samples.push(MethodSample {
                     labels,
                     recent: counters.recent.totals(since),
@@ -233,13 +233,8 @@ fn encode_histogram(metric: &mut MetricEncoder<'_>, times: &ResponseTimes) -> fm
 
 pub(super) fn service_labels(key: &ServiceKey) -> Labels {
     vec![
-        ("interface", escape_label(key.interface())),
-        ("group", escape_label(key.group().unwrap_or_default())),
-        ("version", escape_label(key.version().unwrap_or_default())),
+        ("interface", key.interface().to_owned()),
+        ("group", key.group().unwrap_or_default().to_owned()),
+        ("version", key.version().unwrap_or_default().to_owned()),
     ]
-}
-
-/// Escapes a label value. The encoder does not do this.
-pub(super) fn escape_label(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

@@ -11,7 +11,7 @@ use orana_core::ServiceKey;
 use prometheus_client::encoding::DescriptorEncoder;
 
 use super::encoder::MetricValue::{self, Counter, Gauge};
-use super::encoder::{Labels, encode_metric, escape_label, service_labels};
+use super::encoder::{Labels, encode_metric, service_labels};
 use super::{MAX_SERVICES, Metrics};
 use crate::bounded_map::OTHERS;
 
@@ -127,7 +127,7 @@ impl Metrics {
             _ => "MODIFIED",
         };
         let labels = [("group", group), ("key", key), ("change_type", change)];
-        let labels = labels.map(|(name, value)| (name, escape_label(value))).to_vec();
+        let labels = labels.map(|(name, value)| (name, value.to_owned())).to_vec();
         *metrics
             .events
             .value(Counter, "configcenter", "Changes of rule documents", labels) += 1;

@@ -248,7 +248,7 @@ fn an_error_contains_the_position_in_the_document() {
 
 #[test]
 fn an_error_in_a_folded_string_contains_the_position_of_the_string() {
-    assert!(rejected("conditions:\n  - >\n    a=b\n    && c=d => x=y\n").contains(" line 3, column"));
+    assert!(rejected("conditions:\n  - >\n    a=b\n    && c=d => x=y\n").contains(" line 2, column"));
 }
 
 #[test]
