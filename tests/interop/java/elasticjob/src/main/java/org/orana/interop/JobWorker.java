@@ -30,7 +30,13 @@ public class JobWorker {
         registry.init();
 
         var ran = new ConcurrentSkipListSet<Integer>();
-        SimpleJob job = context -> ran.add(context.getShardingItem());
+        // No lambda, whose class has another name in each process. ElasticJob compares the names.
+        SimpleJob job = new SimpleJob() {
+            @Override
+            public void execute(org.apache.shardingsphere.elasticjob.api.ShardingContext context) {
+                ran.add(context.getShardingItem());
+            }
+        };
         var settings = JobConfiguration.newBuilder("billing", Integer.parseInt(arguments[1])).cron("* * * * * ?");
         var scheduler = new ScheduleJobBootstrap(registry, job, settings.build());
         scheduler.schedule();
