@@ -158,6 +158,8 @@ fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
                     ensure!(has_pushed == (protocol != "eureka"), "{name} of {protocol}");
                 }
             }
+            // Prometheus computes no quantile without this bucket.
+            ensure!(after.get(r#"orana_protocol_push_delay_seconds_bucket{le="+Inf",protocol="nacos"}"#)? > 0.0);
             ensure!(after.of_protocol("logins_failed_total", "http")? == 1.0);
             ensure!(after.get("orana_instances{health=\"up\"}")? == 1.0);
             ensure!(after.get("orana_instances{health=\"disabled\"}")? == 1.0);

@@ -310,6 +310,7 @@ mod tests {
             .await
             .unwrap();
         assert!(metrics.text().contains(r#"application_name="a\"b\\c\nd""#));
+        assert!(metrics.text().contains(r#"le="+Inf""#));
         for index in 0..MAX_SERVICES + 10 {
             metrics.0.service(true, &url(&format!("group={index}")));
         }

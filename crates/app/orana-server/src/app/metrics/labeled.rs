@@ -23,9 +23,8 @@ impl TypedMetric for ConstHistogram {
 
 impl EncodeMetric for ConstHistogram {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
-        // The encoder writes the largest number as `+Inf`.
         let buckets = self.0.buckets();
-        let buckets = buckets.map(|(bound, count)| (bound.map_or(f64::MAX, |bound| bound.as_secs_f64()), count));
+        let buckets = buckets.map(|(bound, count)| (bound.map_or(f64::INFINITY, |bound| bound.as_secs_f64()), count));
         let buckets: Vec<(f64, u64)> = buckets.collect();
         encoder.encode_histogram::<NoLabelSet>(self.0.sum().as_secs_f64(), self.0.count(), &buckets, None)
     }

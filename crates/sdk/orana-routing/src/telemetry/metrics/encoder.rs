@@ -223,7 +223,7 @@ pub(super) fn encode_metric<'a>(
 
 fn encode_histogram(metric: &mut MetricEncoder<'_>, times: &ResponseTimes) -> fmt::Result {
     let bounds = HISTOGRAM_BOUNDS.iter().map(|bound| match *bound {
-        u64::MAX => f64::MAX,
+        u64::MAX => f64::INFINITY,
         bound => bound as f64,
     });
     let buckets: Vec<(f64, u64)> = bounds.zip(times.buckets.iter().map(read)).collect();
