@@ -171,7 +171,8 @@ fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
             ] {
                 ensure!(after.get(name)? > before.get(name)?, "{name}");
             }
-            ensure!(after.get("process_open_fds")? > before.get("process_open_fds")?);
+            // Not compared with `before`, because the servers of other tests share this process.
+            ensure!(after.get("process_open_fds")? > PROTOCOLS.len() as f64);
             ensure!(after.0.keys().eq(before.0.keys()), "clients have added series");
             Ok(())
         })
