@@ -12,7 +12,6 @@ updates:
       # Pinned; see Cargo.toml.
       - dependency-name: fjall
       - dependency-name: lsm-tree
-      - dependency-name: openraft
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
     schedule:
