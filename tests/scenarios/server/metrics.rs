@@ -171,9 +171,20 @@ fn each_protocol_counts_its_connections_requests_errors_and_pushes() {
             ] {
                 ensure!(after.get(name)? > before.get(name)?, "{name}");
             }
-            // Not compared with `before`, because the servers of other tests share this process.
-            ensure!(after.get("process_open_fds")? > PROTOCOLS.len() as f64);
             ensure!(after.0.keys().eq(before.0.keys()), "clients have added series");
+            Ok(())
+        })?;
+
+        // Each attempt has its own first scrape, because the servers of other tests share this process and its files.
+        eventually(TIMEOUT, || {
+            let without = Scrape::of(ports)?.get("process_open_fds")?;
+            let connect = |_| TcpStream::connect((Ipv4Addr::LOCALHOST, ports.http));
+            let connections = (0..20).map(connect).collect::<Result<Vec<_>, _>>()?;
+            let with = Scrape::of(ports)?.get("process_open_fds")?;
+            ensure!(
+                with >= without + connections.len() as f64,
+                "{without} open files, then {with}"
+            );
             Ok(())
         })
     });
