@@ -105,7 +105,7 @@ where
     });
     let builder = connection_builder();
     let mut connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
-    // hyper's own limit starts only when it knows that the peer speaks HTTP/1.
+    // hyper's own limit ends with the preface of HTTP/2.
     let mut first_head_limit = pin!(sleep(HEAD_TIMEOUT));
     let mut is_closing = false;
     loop {
@@ -212,7 +212,6 @@ mod tests {
         let port = start_server(8);
         for sent in [
             "",
-            // hyper rejects a longer part of the HTTP/2 preface at once, as an unknown version of HTTP/1.
             "PRI * HTTP/",
             "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
             "GET / HTTP/1.1\r\nHo",
@@ -222,6 +221,16 @@ mod tests {
             read_until_closed(send(&port, sent).await).await;
             assert_eq!(start.elapsed().as_secs(), HEAD_TIMEOUT.as_secs(), "{sent:?}");
         }
+    }
+
+    /// hyper takes it for an unknown version of HTTP/1.
+    #[tokio::test(start_paused = true)]
+    async fn a_preface_that_stops_after_its_version_is_rejected_at_once() {
+        let port = start_server(8);
+        let start = Instant::now();
+        let response = read_until_closed(send(&port, "PRI * HTTP/2").await).await;
+        assert!(response.starts_with("HTTP/1.1 400"), "{response}");
+        assert_eq!(start.elapsed().as_secs(), 0);
     }
 
     #[tokio::test(start_paused = true)]
