@@ -16,6 +16,7 @@ mod population;
 mod process;
 pub(crate) mod request_costs;
 mod result;
+pub(crate) mod scaling;
 mod target;
 mod testbed;
 

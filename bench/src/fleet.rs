@@ -6,6 +6,7 @@
 
 mod protocol;
 mod providers;
+pub(crate) mod sessions;
 
 use std::time::Duration;
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use anyhow::{Context, Result};
+use rustix::process::{Resource, getrlimit, setrlimit};
 
 /// The number and the model of the CPUs.
 pub(crate) fn describe() -> Result<String> {
@@ -31,6 +32,15 @@ pub(crate) fn resident_bytes(process: u32) -> Result<u64> {
     let resident = field(&status, "VmRSS").context("the process has ended")?;
     let kibibytes: u64 = resident.trim_end_matches(" kB").parse()?;
     Ok(kibibytes * 1024)
+}
+
+/// Raises the soft limit to the hard one, and returns it. The servers inherit it.
+pub(crate) fn raise_open_file_limit() -> Result<usize> {
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = limit.maximum;
+    setrlimit(Resource::Nofile, limit)?;
+    let files = limit.current.context("Linux always limits open files")?;
+    Ok(usize::try_from(files)?)
 }
 
 /// The value in the first line `name: value`.

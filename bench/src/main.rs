@@ -65,6 +65,10 @@ enum BenchCommand {
     Applications(applications::ApplicationArguments),
     /// Measure the server's CPU time for each kind of Nacos gRPC request, beside r-nacos and the server in NACOS_JAR
     Requests(applications::request_costs::RequestArguments),
+    /// Measure the server's CPU time for each kind of operation, with 1, 10 and 100 times the data
+    Scaling(applications::scaling::ScalingArguments),
+    /// Register a million providers over ZooKeeper's protocol, and end all their sessions at once
+    Sessions(fleet::sessions::SessionArguments),
     /// Measure the server's memory per provider through each protocol
     Fleet {
         /// Register only a few providers, to check that the benchmark works
@@ -91,6 +95,14 @@ async fn main() -> Result<()> {
         Some(BenchCommand::Applications(arguments)) => applications::run(&arguments).await.map(drop),
         Some(BenchCommand::Requests(arguments)) => {
             println!("{}", applications::request_costs::run(&arguments).await?);
+            Ok(())
+        }
+        Some(BenchCommand::Scaling(arguments)) => {
+            println!("{}", applications::scaling::run(&arguments).await?);
+            Ok(())
+        }
+        Some(BenchCommand::Sessions(arguments)) => {
+            println!("{}", fleet::sessions::run(&arguments).await?);
             Ok(())
         }
         Some(BenchCommand::Fleet { tiny }) => {

@@ -5,6 +5,7 @@
 
 pub(crate) mod all_protocols;
 pub(crate) mod echo_provider;
+pub(crate) mod haproxy;
 pub(crate) mod nacos_server;
 pub(crate) mod orana_cluster;
 mod ports;

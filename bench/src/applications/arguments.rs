@@ -40,15 +40,18 @@ pub(crate) struct ApplicationArguments {
     /// The number of members to start; the phase `failover` needs three
     #[arg(long, value_name = "N", default_value = "1", conflicts_with = "nacos")]
     pub(super) members: NonZeroUsize,
-    /// The number of accounts that the applications share
-    #[arg(long, value_name = "N", default_value = "1", conflicts_with = "nacos")]
-    pub(super) accounts: NonZeroUsize,
+    /// The number of accounts that the applications share; with 0 they do not log in
+    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with = "nacos")]
+    pub(super) accounts: usize,
+    /// Let all clients connect through HAProxy, which must be installed
+    #[arg(long, conflicts_with = "nacos")]
+    pub(super) haproxy: bool,
     /// More options for `orana server`
     #[arg(last = true, value_name = "SERVER OPTIONS", conflicts_with = "nacos")]
     pub(super) server_options: Vec<String>,
 
     /// Start and measure another product instead, without authentication
-    #[arg(long, conflicts_with_all = ["nacos", "orana", "members", "accounts", "server_options"])]
+    #[arg(long, conflicts_with_all = ["nacos", "orana", "members", "accounts", "haproxy", "server_options"])]
     pub(super) peer: Option<NacosPeer>,
 
     /// Measure a running Nacos server instead. The run writes configs and instances to its namespace `public`
@@ -99,6 +102,9 @@ impl ApplicationArguments {
             parts.push(format!("members: {}, accounts: {}", self.members, self.accounts));
         } else {
             parts.push(format!("server: {:?}", self.nacos));
+        }
+        if self.haproxy {
+            parts.push("behind HAProxy".to_owned());
         }
         if self.impatient {
             parts.push("impatient clients".to_owned());

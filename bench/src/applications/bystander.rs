@@ -23,7 +23,8 @@ use crate::report::three_digits;
 
 pub(super) const BYSTANDER_IP: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
-const WRITTEN_SERVICE: &str = "bystander-writes";
+/// The writes of a connection to one service wait for each other, which those of unrelated applications do not.
+const WRITTEN_SERVICES: usize = 64;
 const READ_SERVICE: &str = "bystander-reads";
 const READ_CONFIG: &str = "bystander";
 
@@ -99,8 +100,8 @@ impl Bystander {
         let response = match operation {
             Operation::Registration => {
                 let revision = self.next_revision.fetch_add(1, Ordering::Relaxed);
-                let request =
-                    plan::instance_request(WRITTEN_SERVICE, RegisterOp::RegisterInstance, BYSTANDER_IP, revision);
+                let service = format!("bystander-writes-{}", revision % WRITTEN_SERVICES);
+                let request = plan::instance_request(&service, RegisterOp::RegisterInstance, BYSTANDER_IP, revision);
                 self.naming.rpc.request_once(&request, RESPONSE_LIMIT).await
             }
             Operation::ServiceQuery => {

@@ -12,6 +12,7 @@ mod rolling;
 use anyhow::Result;
 use clap::ValueEnum;
 
+pub(super) use self::overload::MAX_CLIENTS as MAX_OVERLOAD_CLIENTS;
 use super::result::{Figures, PhaseResult};
 use super::testbed::Testbed;
 
@@ -36,7 +37,7 @@ pub(super) enum Phase {
     Restart,
     /// The leader is killed
     Failover,
-    /// Requests arrive at up to twice the rate that the server can handle
+    /// Requests arrive at up to four times the rate that the server can handle
     Overload,
 }
 

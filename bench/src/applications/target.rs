@@ -8,6 +8,7 @@ use super::arguments::{ApplicationArguments, NacosPeer};
 use super::client::Credentials;
 use super::plan::ServiceId;
 use crate::paths;
+use crate::product::haproxy;
 use crate::product::nacos_server::{NacosProduct, NacosServer};
 use crate::product::orana_cluster::{OranaCluster, PASSWORD};
 
@@ -43,8 +44,17 @@ impl Target {
             Some(named) => std::path::absolute(named)?,
             None => paths::orana_binary()?,
         };
-        let cluster = OranaCluster::start(&binary, arguments.members.get(), &arguments.server_options).await?;
-        let numbers = 0..arguments.accounts.get();
+        let anonymous = if arguments.accounts == 0 { "nacos" } else { "none" };
+        let mut options = vec![format!("--anonymous={anonymous}")];
+        if arguments.haproxy {
+            options.extend(haproxy::MEMBER_OPTIONS.map(str::to_owned));
+        }
+        options.extend(arguments.server_options.iter().cloned());
+        let mut cluster = OranaCluster::start(&binary, arguments.members.get(), &options).await?;
+        if arguments.haproxy {
+            cluster.start_load_balancer().await?;
+        }
+        let numbers = 0..arguments.accounts;
         let users: Vec<_> = numbers.map(|number| format!("application-{number}")).collect();
         cluster.add_client_accounts(&users).await?;
         let accounts = users.into_iter().map(|user| Credentials {

@@ -4,17 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
-use rustix::process::{Resource, getrlimit, setrlimit};
+use anyhow::{Result, ensure};
 
 use super::arguments::ApplicationArguments;
 use super::bystander::Bystander;
 use super::client::{ClientContext, Patience};
 use super::meter::PhaseMeter;
+use super::phase::{MAX_OVERLOAD_CLIENTS, Phase};
 use super::plan::{Plan, ServiceId};
 use super::population::{Convergence, Population};
 use super::process::SimulatedProcess;
 use super::target::{Accounts, Target};
+use crate::host;
 
 /// A naming and a config connection.
 const SOCKETS_PER_PROCESS: usize = 2;
@@ -22,8 +23,8 @@ const SOCKETS_PER_PROCESS: usize = 2;
 /// For logins and reconnects of the processes.
 const SPARE_SOCKETS: usize = 200;
 
-/// For the bystander and the clients of the overload phase.
-const STANDALONE_SOCKETS: usize = 400;
+/// For the bystander and for logins. The overload phase needs more.
+const STANDALONE_SOCKETS: usize = 100;
 
 /// For logs, `/proc`, the runtimes and the HTTP API.
 const OTHER_FILES: usize = 100;
@@ -46,14 +47,18 @@ pub(super) struct Testbed<'a> {
 impl Testbed<'_> {
     /// Prepares the server and publishes the configs. No process runs yet.
     pub(super) async fn prepare(arguments: &ApplicationArguments) -> Result<Testbed<'_>> {
-        let process_sockets = raise_open_file_limit()?.saturating_sub(STANDALONE_SOCKETS + OTHER_FILES);
+        let mut standalone_sockets = STANDALONE_SOCKETS;
+        if arguments.phases.is_empty() || arguments.phases.contains(&Phase::Overload) {
+            standalone_sockets += MAX_OVERLOAD_CLIENTS;
+        }
+        let process_sockets = host::raise_open_file_limit()?.saturating_sub(standalone_sockets + OTHER_FILES);
         let max_processes = process_sockets.saturating_sub(SPARE_SOCKETS + SERVER_FILES) / SOCKETS_PER_PROCESS;
         ensure!(
             arguments.processes <= max_processes,
             "the limit of open files allows only {max_processes} processes; raise it with `ulimit -n`"
         );
         let (target, accounts) = Target::prepare(arguments).await?;
-        let standalone_context = ClientContext::new(target.addresses(), Patience::JavaDefaults, STANDALONE_SOCKETS);
+        let standalone_context = ClientContext::new(target.addresses(), Patience::JavaDefaults, standalone_sockets);
         let bystander = Bystander::connect(&standalone_context, accounts.of(ServiceId::LARGE)).await?;
 
         let plan = Plan::new(arguments.processes);
@@ -94,13 +99,4 @@ impl Testbed<'_> {
         self.population.context.check()?;
         self.standalone_context.check()
     }
-}
-
-/// Raises the soft limit to the hard one, and returns it. The members inherit it.
-fn raise_open_file_limit() -> Result<usize> {
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum;
-    setrlimit(Resource::Nofile, limit)?;
-    let files = limit.current.context("Linux always limits open files")?;
-    Ok(usize::try_from(files)?)
 }

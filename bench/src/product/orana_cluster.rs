@@ -1,4 +1,4 @@
-//! One or more members of Orana that serve Nacos clients only after a login.
+//! One or more members of Orana for Nacos clients, and optionally a load balancer in front of them.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ use orana_api::client::{ApiClient, HttpSettings};
 use orana_api::status::GetStatus;
 use tokio::time::{sleep, timeout};
 
+use super::haproxy::{Backend, Haproxy};
 use super::ports::free_address;
 use super::process::{POLL_INTERVAL, ProductProcess};
 
@@ -28,6 +29,7 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// A running cluster. Dropping it kills all members.
 pub(crate) struct OranaCluster {
     members: Vec<Member>,
+    load_balancer: Option<Box<Haproxy>>,
 }
 
 struct Member {
@@ -49,14 +51,29 @@ impl OranaCluster {
             }
             members.push(Member::new(binary, &member_options)?);
         }
-        let mut cluster = OranaCluster { members };
+        let mut cluster = OranaCluster {
+            members,
+            load_balancer: None,
+        };
         cluster.spawn_stopped_members()?;
         cluster.wait_until_ready().await?;
         Ok(cluster)
     }
 
+    /// The members must have been started with [`MEMBER_OPTIONS`](super::haproxy::MEMBER_OPTIONS).
+    pub(crate) async fn start_load_balancer(&mut self) -> Result<()> {
+        let backend = |&Member { nacos, http, .. }| Backend { nacos, http };
+        let backends = Vec::from_iter(self.members.iter().map(backend));
+        self.load_balancer = Some(Box::new(Haproxy::start(&backends).await?));
+        Ok(())
+    }
+
+    /// The addresses that clients are configured with.
     pub(crate) fn nacos_addresses(&self) -> Vec<SocketAddr> {
-        self.members.iter().map(|member| member.nacos).collect()
+        match &self.load_balancer {
+            Some(haproxy) => vec![haproxy.address],
+            None => self.members.iter().map(|member| member.nacos).collect(),
+        }
     }
 
     /// The processes of the members that are running.
@@ -151,13 +168,7 @@ impl Member {
     fn new(binary: &Path, options: &[String]) -> Result<Member> {
         let (nacos, http) = (free_address()?, free_address()?);
         let mut command = Command::new(binary);
-        command.args([
-            "server",
-            "--data=data",
-            "--zookeeper=off",
-            "--eureka=off",
-            "--anonymous=none",
-        ]);
+        command.args(["server", "--data=data", "--zookeeper=off", "--eureka=off"]);
         command.args([format!("--nacos={nacos}"), format!("--http={http}")]);
         command.arg(format!("--first-administrator-password-file={PASSWORD_FILE}"));
         command.args(options);

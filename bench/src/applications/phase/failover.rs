@@ -1,12 +1,13 @@
 //! The leader is killed, and its clients move to the other members. No list changes, so the clients that stay need no
 //! push.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use tokio::time::sleep;
 
 use super::NEEDS_OWN_SERVER;
+use crate::applications::client::ConnectionId;
 use crate::applications::process::SimulatedProcess;
 use crate::applications::result::Figures;
 use crate::applications::target::Target;
@@ -15,9 +16,12 @@ use crate::applications::testbed::Testbed;
 /// A smaller cluster loses quorum with its leader.
 const MIN_MEMBERS: usize = 3;
 
+/// The load balancer closes the connections of a killed member within this time.
+const DISCONNECTION_TIME: Duration = Duration::from_secs(1);
+
 /// A process at the moment before the kill.
 struct ProcessBefore {
-    must_move: bool,
+    connection: Option<ConnectionId>,
     pushes: usize,
 }
 
@@ -32,11 +36,7 @@ pub(super) async fn run(testbed: &mut Testbed<'_>) -> Result<Figures> {
     sleep(testbed.arguments.settle_time()).await;
     let leader = cluster.find_leader().await?;
     let note = |process: &SimulatedProcess| ProcessBefore {
-        must_move: process
-            .naming
-            .rpc
-            .healthy_connection()
-            .is_some_and(|open| open.server == leader),
+        connection: process.naming.rpc.latest_connection(),
         pushes: process.naming.pushes(),
     };
     let before: Vec<_> = testbed.population.processes().map(note).collect();
@@ -45,6 +45,10 @@ pub(super) async fn run(testbed: &mut Testbed<'_>) -> Result<Figures> {
     let killed_at = Instant::now();
     cluster.kill(leader)?;
     let meter = testbed.start_meter()?;
+    // Behind a load balancer, a process that has not noticed the kill looks like a client of another member.
+    if testbed.arguments.haproxy {
+        sleep(DISCONNECTION_TIME).await;
+    }
     let has_recovered =
         |process: &SimulatedProcess| process.is_connected(|open| open.server != leader) && process.is_settled();
     let recovered = testbed.wait_for(killed_at, has_recovered).await;
@@ -63,10 +67,10 @@ pub(super) async fn run(testbed: &mut Testbed<'_>) -> Result<Figures> {
 
 fn push_figures(testbed: &Testbed<'_>, before: &[ProcessBefore]) -> Figures {
     let mut figures = Figures::default();
-    for (must_move, group) in [(true, "clients of the leader"), (false, "clients of other members")] {
+    for (has_moved, group) in [(true, "clients that reconnected"), (false, "clients that stayed")] {
         let processes = testbed.population.processes().zip(before);
         let pushes: Vec<_> = processes
-            .filter(|(_, before)| before.must_move == must_move)
+            .filter(|(process, before)| (process.naming.rpc.latest_connection() != before.connection) == has_moved)
             .map(|(process, before)| process.naming.pushes() - before.pushes)
             .collect();
         figures.add_count(group, pushes.len());

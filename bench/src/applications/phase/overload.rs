@@ -1,8 +1,12 @@
-//! Additional clients send requests at a rising rate until the server falls behind, and then at twice its peak.
+//! Additional clients send requests at a rising rate until the server falls behind, and then at two and four times
+//! its peak.
 //!
 //! Half of the requests are registrations with new metadata, a quarter are queries and a quarter subscriptions. The
 //! load is an open loop without retries. A response is useful if it is a success and arrives within the Java client's
 //! timeout. The processes keep running, and should not lose an instance.
+//!
+//! The load generator needs about as much CPU for a request as the server does. It reaches the planned rates only if the
+//! server is limited to a fraction of the host's CPUs, so compare each rate with the one that was offered.
 
 use std::fmt;
 use std::net::Ipv4Addr;
@@ -12,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use orana_wire::nacos::naming::RegisterOp;
-use orana_wire::nacos::setup::ConnectionPurpose;
+use orana_wire::nacos::setup::{ConnectionPurpose, HealthCheckRequest};
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
@@ -22,8 +26,8 @@ use crate::applications::result::Figures;
 use crate::applications::testbed::Testbed;
 use crate::report::three_digits;
 
-/// Odd, so that each client sends every kind of request.
-const CLIENTS: usize = 255;
+/// A smaller run has one client for every two processes.
+pub(in crate::applications) const MAX_CLIENTS: usize = 1_001;
 const FIRST_CLIENT_IP: Ipv4Addr = Ipv4Addr::new(127, 0, 2, 1);
 
 const REQUEST_MIX: [RequestKind; 4] = [
@@ -45,6 +49,9 @@ const MIN_USEFUL_SHARE: f64 = 0.85;
 /// At twice the capacity, a queue needs this long to delay its responses beyond the timeout.
 const BUILD_UP_DURATION: Duration = Duration::from_secs(6);
 const OVERLOAD_DURATION: Duration = Duration::from_secs(6);
+
+const OVERLOAD_FACTORS: [f64; 2] = [2.0, 4.0];
+const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The requests that are due within this time are sent together.
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
@@ -93,10 +100,18 @@ pub(super) async fn run(testbed: &Testbed<'_>) -> Result<Figures> {
     let mut figures = Figures::default();
     let peak = find_peak(&load, &mut figures).await;
 
-    load.offer(2.0 * peak, BUILD_UP_DURATION).await;
-    let overloaded = load.offer(2.0 * peak, OVERLOAD_DURATION).await;
     figures.add_number("peak of useful responses per second", peak);
-    figures.add("at twice the peak: offered / useful / writes, 1/s", overloaded);
+    for factor in OVERLOAD_FACTORS {
+        load.offer(factor * peak, BUILD_UP_DURATION).await;
+        let (rates, slowest) = tokio::join!(
+            load.offer(factor * peak, OVERLOAD_DURATION),
+            load.slowest_health_check(OVERLOAD_DURATION),
+        );
+        let step = format!("at {factor} times the peak");
+        figures.add(format!("{step}: offered / useful / writes, 1/s"), &rates);
+        figures.add_number(format!("{step}: useful, % of the peak"), 100.0 * rates.useful / peak);
+        figures.add_number(format!("{step}: slowest health check, s"), slowest.as_secs_f64());
+    }
 
     let recovered = testbed.wait_until_settled().await;
     sleep(REQUEST_TIMEOUT.max(testbed.arguments.settle_time())).await;
@@ -140,12 +155,14 @@ async fn find_peak(load: &Arc<OpenLoop>, figures: &mut Figures) -> f64 {
 impl OpenLoop {
     async fn connect(testbed: &Testbed<'_>) -> Result<OpenLoop> {
         let mut clients = Vec::new();
-        for number in 0..CLIENTS {
+        // Odd, so that each client sends every kind of request.
+        let count = MAX_CLIENTS.min((testbed.arguments.processes / 2) | 1);
+        for number in 0..count {
             let ip = plan::nth_ip(FIRST_CLIENT_IP, number);
             let identity = ClientIdentity {
                 ip,
                 application: "overload".to_owned(),
-                credentials: testbed.accounts.of(ServiceId::LARGE),
+                credentials: testbed.accounts.of(ServiceId(number)),
             };
             let context = &testbed.standalone_context;
             clients.push(OverloadClient {
@@ -184,12 +201,28 @@ impl OpenLoop {
         }
     }
 
+    /// Sends health checks on the connections of the load. One that fails counts like a timeout.
+    async fn slowest_health_check(&self, duration: Duration) -> Duration {
+        let started_at = Instant::now();
+        let mut slowest = Duration::ZERO;
+        for OverloadClient { client, .. } in self.clients.iter().cycle() {
+            if started_at.elapsed() >= duration - REQUEST_TIMEOUT {
+                break;
+            }
+            let sent_at = Instant::now();
+            let response = client.rpc.request_once(&HealthCheckRequest {}, REQUEST_TIMEOUT).await;
+            slowest = slowest.max(response.map_or(REQUEST_TIMEOUT, |_| sent_at.elapsed()));
+            sleep(HEALTH_CHECK_INTERVAL).await;
+        }
+        slowest
+    }
+
     /// Ends within the request timeout.
     async fn send(self: Arc<Self>) {
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let kind = REQUEST_MIX[number % REQUEST_MIX.len()];
         self.step.lock().sent += 1;
-        if self.clients[number % CLIENTS].send(kind, number).await {
+        if self.clients[number % self.clients.len()].send(kind, number).await {
             let mut counts = self.step.lock();
             counts.useful += 1;
             counts.useful_registrations += usize::from(kind == RequestKind::Registration);
