@@ -91,7 +91,7 @@ fn kind_of_node(path: &str, data: Option<&[u8]>) -> GrowthKind {
 }
 
 fn depth(path: &str) -> usize {
-    path.bytes().filter(|byte| *byte == b'/').count()
+    memchr::memchr_iter(b'/', path.as_bytes()).count()
 }
 
 impl Command {

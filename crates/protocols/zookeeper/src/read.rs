@@ -51,6 +51,7 @@ impl ReadContext<'_> {
     pub(crate) fn respond(&self, xid: i32, request: &ClientRequest<'_>, queue: &mut ResponseQueue) {
         match request {
             ClientRequest::Ping => {
+                queue.release_unused_memory();
                 let zxid = queue.header_zxid(self.state.zxid(), None);
                 queue.reply_code(PING_XID, zxid, ErrorCode::Ok);
             }

@@ -337,6 +337,15 @@ impl ResponseQueue {
         self.queued_bytes > READ_PAUSE_BYTES
     }
 
+    /// A client pings when it is idle. A provider then stays so for days, and needs none of the room that its start has taken.
+    pub(crate) fn release_unused_memory(&mut self) {
+        if self.tail.is_empty() {
+            self.tail = BytesMut::new();
+        }
+        self.deferred.shrink_to_fit();
+        self.ready.shrink_to_fit();
+    }
+
     fn close_tail(&mut self) {
         if !self.tail.is_empty() {
             let is_large = self.tail.capacity() > MAX_KEPT_BYTES;

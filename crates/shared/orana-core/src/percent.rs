@@ -42,25 +42,23 @@ pub fn decode(text: &str) -> Result<Cow<'_, str>, DecodeError> {
     {
         return Ok(Cow::Borrowed(text));
     }
-    let mut decoded = vec![0; text.len()];
-    let (mut places, mut bytes) = (decoded.iter_mut(), text.bytes().enumerate());
-    while let Some((at, byte)) = bytes.next()
-        && let Some(position) = places.next()
-    {
-        *position = match byte {
-            b'+' => b' ',
-            b'%' => {
-                let mut digit = || bytes.next().and_then(|(_, digit)| char::from(digit).to_digit(16));
-                match (digit(), digit()) {
-                    (Some(high), Some(low)) => (high * 16 + low) as u8,
-                    _ => return Err(DecodeError::Escape { at }),
-                }
-            }
-            plain => plain,
-        };
+    let bytes = text.as_bytes();
+    let mut decoded = Vec::with_capacity(bytes.len());
+    let mut copied = 0;
+    // The digits of a valid escape are neither of these, so each position is behind the bytes that were copied.
+    for at in memchr::memchr2_iter(b'%', b'+', bytes) {
+        decoded.extend_from_slice(bytes.get(copied..at).unwrap_or_default());
+        if bytes.get(at) == Some(&b'+') {
+            decoded.push(b' ');
+            copied = at + 1;
+            continue;
+        }
+        let digit = |position| char::from(*bytes.get(position)?).to_digit(16);
+        let (high, low) = digit(at + 1).zip(digit(at + 2)).ok_or(DecodeError::Escape { at })?;
+        decoded.push((high * 16 + low) as u8);
+        copied = at + 3;
     }
-    let length = text.len() - places.len();
-    decoded.truncate(length);
+    decoded.extend_from_slice(bytes.get(copied..).unwrap_or_default());
     String::from_utf8(decoded)
         .map(Cow::Owned)
         .map_err(|error| DecodeError::Utf8 {

@@ -1,8 +1,9 @@
 //! Tells an observer when and why instances come, change and go.
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
+use memchr::memmem::Finder;
 use orana_core::Timestamp;
 use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
@@ -19,6 +20,9 @@ use crate::registry::status::Liveness;
 use crate::state::State;
 use crate::tree::acl::ClientIdentity;
 use crate::tree::change::{ChangeKind, TreeChange};
+
+static VERSION: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("version%3D"));
+static GROUP: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("group%3D"));
 
 /// The reason of a change. Stored by position: add new variants at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -111,8 +115,8 @@ impl<'a> ServiceVariant<'a> {
     /// locked, so it searches the name instead of decoding it.
     fn of_node(name: &'a str) -> ServiceVariant<'a> {
         ServiceVariant {
-            version: encoded_parameter(name, "version%3D"),
-            group: encoded_parameter(name, "group%3D"),
+            version: encoded_parameter(name, &VERSION),
+            group: encoded_parameter(name, &GROUP),
         }
     }
 
@@ -132,11 +136,11 @@ impl<'a> ServiceVariant<'a> {
 }
 
 /// The value after `key` in an encoded URL, or else that of `default.KEY`, which Dubbo 2.6 writes.
-pub(crate) fn encoded_parameter<'a>(url: &'a str, key: &str) -> &'a str {
+pub(crate) fn encoded_parameter<'a>(url: &'a str, key: &Finder<'_>) -> &'a str {
     let starts_parameter = |before: &str| before.ends_with("%26") || before.ends_with("%3F");
     let mut default = "";
-    for (start, _) in url.match_indices(key) {
-        let (before, rest) = (&url[..start], &url[start + key.len()..]);
+    for start in key.find_iter(url.as_bytes()) {
+        let (before, rest) = (&url[..start], &url[start + key.needle().len()..]);
         let value = rest.split("%26").next().unwrap_or_default();
         if starts_parameter(before) {
             return value;

@@ -107,14 +107,25 @@ impl<'c> RoutingNode<'c> {
 /// Whether a node's name is encoded as Dubbo does it. Only then can its protocol and category be read without decoding it:
 /// `%6Fverride` is `override`, too.
 fn has_usual_encoding(name: &str) -> bool {
-    let is_usual_escape = |rest: &str| {
-        let digits = rest
-            .get(..2)
-            .filter(|digits| !digits.bytes().any(|digit| digit.is_ascii_lowercase()));
-        let byte = digits.and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        byte.is_some_and(|byte| !byte.is_ascii_alphanumeric())
+    let bytes = name.as_bytes();
+    let Some([next_to_last, last]) = bytes.last_chunk() else {
+        return false;
     };
-    !name.contains([':', '?', '&', '=']) && name.split('%').skip(1).all(is_usual_escape)
+    // This runs for every provider that comes or goes. Without an early exit, the compiler checks many bytes at once.
+    let is_separator = |byte: &u8| matches!(byte, b':' | b'?' | b'&' | b'=');
+    let has_separator = bytes.iter().fold(false, |found, byte| found | is_separator(byte));
+    let escapes = bytes.iter().zip(&bytes[1..]).zip(&bytes[2..]);
+    let has_unusual_escape = escapes.fold(false, |found, ((first, high), low)| {
+        found | ((*first == b'%') & !is_usual_escape(*high, *low))
+    });
+    !has_separator && !has_unusual_escape && *next_to_last != b'%' && *last != b'%'
+}
+
+/// Whether these are uppercase hexadecimal digits, and stand for neither a letter nor a digit.
+fn is_usual_escape(high: u8, low: u8) -> bool {
+    let is_digit = |digit: u8| digit.is_ascii_digit() | matches!(digit, b'A'..=b'F');
+    let value = |digit: u8| (digit & 0xf) + 9 * u8::from(digit > b'9');
+    is_digit(high) & is_digit(low) & !(value(high) << 4 | value(low)).is_ascii_alphanumeric()
 }
 
 /// The interface in the name of a Nacos service such as `configurators:INTERFACE::`.
@@ -224,6 +235,17 @@ mod tests {
         ] {
             let path = format!("/dubbo/a.B/providers/{name}");
             assert_eq!(RoutingNode::at(&path).is_some(), is_rule, "{name}");
+        }
+    }
+
+    #[test]
+    fn an_escape_is_usual_only_as_dubbo_would_write_it() {
+        for byte in 0..=u8::MAX {
+            let is_needed = !byte.is_ascii_alphanumeric();
+            assert_eq!(has_usual_encoding(&format!("a%{byte:02X}")), is_needed, "{byte}");
+        }
+        for name in ["a%3a", "a%3", "a%", "a%G0", "a%%3A", "a=b", "%"] {
+            assert!(!has_usual_encoding(name), "{name}");
         }
     }
 

@@ -8,8 +8,10 @@
 
 use std::borrow::Cow;
 use std::net::IpAddr;
+use std::sync::LazyLock;
 use std::time::Duration;
 
+use memchr::memmem::Finder;
 use orana_core::Timestamp;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
@@ -36,6 +38,9 @@ use crate::tree::change::{ChangeKind, TreeChange};
 const MAX_DEPARTURES: u32 = 100_000;
 /// A registration that reaches the log later than this was provisional, so consumers already have the instance.
 const MAX_LOG_DELAY: Duration = Duration::from_secs(3);
+
+static TIMESTAMP: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("timestamp%3D"));
+static APPLICATION: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new("application%3D"));
 
 /// An ephemeral provider of this site that a command has added or removed.
 pub(crate) struct Movement {
@@ -84,7 +89,7 @@ impl EntryParts<'_> {
         };
         let hash = |text: &str| (!text.is_empty()).then_some(xxh3_64(text.as_bytes()));
         if self.kind == InstanceKind::DubboProvider {
-            evidence.started_at = encoded_parameter(&self.name, "timestamp%3D").parse().ok();
+            evidence.started_at = encoded_parameter(&self.name, &TIMESTAMP).parse().ok();
             evidence.application = hash(self.application());
         } else if self.protocol.is_none() {
             evidence.started_at = curator_timestamp(self.data).filter(|_| self.kind == InstanceKind::DubboApplication);
@@ -101,7 +106,7 @@ impl EntryParts<'_> {
 
     fn application(&self) -> &str {
         match self.kind {
-            InstanceKind::DubboProvider => encoded_parameter(&self.name, "application%3D"),
+            InstanceKind::DubboProvider => encoded_parameter(&self.name, &APPLICATION),
             InstanceKind::Plain | InstanceKind::DubboApplication => "",
         }
     }
