@@ -257,11 +257,7 @@ impl Catalog {
                     Some(client),
                 ))
             };
-            state
-                .registration_keys(lease, None)
-                .into_iter()
-                .filter_map(id_of)
-                .collect()
+            state.registration_keys(lease).into_iter().filter_map(id_of).collect()
         });
         let now = wall_time();
         for id in ids {

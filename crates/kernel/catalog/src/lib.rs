@@ -58,7 +58,7 @@ pub use process::{ClientProcess, ConnectionFacts, join_connections};
 pub use service::{
     ClusterSettings, Consumer, ConsumerGroup, DEFAULT_CLUSTER, DEFAULT_GROUP, HealthChecker, MappedProvider, Selector,
     Service, ServiceId, ServiceKind, ServiceMetadata, ServiceSettings, application_directory, cluster_of_zone,
-    is_cluster_name, protected_spelling, selects_cluster,
+    is_cluster_name, selects_cluster,
 };
 pub use site_copy::{DirectoryOffer, OfferedEntry, check_copy_directory, make_site_copy, site_copy_name};
 pub use site_link::LinkRecord;

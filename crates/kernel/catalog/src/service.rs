@@ -26,7 +26,6 @@ pub use clusters::{cluster_of_zone, is_cluster_name, selects_cluster};
 pub use consumers::ConsumerGroup;
 pub(crate) use consumers::{any_interface_directory, is_redundant};
 pub use id::{DEFAULT_GROUP, ServiceId, application_directory};
-pub use permissions::protected_spelling;
 pub(crate) use removal::EmptyServices;
 pub use settings::{ClusterSettings, DEFAULT_CLUSTER, HealthChecker, Selector, ServiceMetadata, ServiceSettings};
 pub(crate) use sources::{ApplicationProvider, ListingsByDirectory, ServiceSources, mapped_directories};

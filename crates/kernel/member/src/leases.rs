@@ -17,6 +17,7 @@ pub(crate) mod lost_connections;
 pub(crate) mod mass_expiry;
 mod overload;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
@@ -31,7 +32,7 @@ use crate::runtime::panic_policy::Mutex;
 use crate::watches::wakeup::PendingWakeups;
 
 /// The current user of a lease, for example a connection that is attached to a session.
-pub trait LeaseHolder: Send + Sync + 'static {
+pub trait LeaseHolder: Any + Send + Sync {
     /// The lease was revoked. Called while the state is locked: implementations must only queue work.
     fn revoked(&self, wakeups: &mut PendingWakeups);
     /// Another holder has attached to the lease.

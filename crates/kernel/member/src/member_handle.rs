@@ -126,6 +126,13 @@ impl MemberHandle {
         self.local.replica.watches.observers_of(path, kind)
     }
 
+    /// The holder of a lease at this member, if it has one of type `T`.
+    pub fn lease_holder<T: crate::LeaseHolder>(&self, lease: LeaseId) -> Option<Arc<T>> {
+        let holder: Arc<dyn std::any::Any + Send + Sync> =
+            self.local.replica.lease_deadlines.holder(lease)?.upgrade()?;
+        holder.downcast().ok()
+    }
+
     /// The memory for the watches and subscriptions of clients.
     pub fn subscription_budget(&self) -> &Arc<SubscriptionBudget> {
         &self.local.subscriptions

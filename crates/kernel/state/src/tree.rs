@@ -25,15 +25,18 @@ use std::hash::{BuildHasher, Hasher};
 use hashbrown::HashTable;
 use triomphe::Arc;
 
-use crate::registry::registration::instance_name;
+use crate::id::LeaseId;
+use crate::registry::registration::{client_of_name, instance_name};
 use crate::tree::node::{NodeSlot, TreeNode};
 
+mod client_index;
 mod name_delta;
 mod path;
 mod recent_data;
 mod restore;
 mod templates;
 
+use client_index::ClientIndex;
 pub(crate) use path::PathBuilder;
 pub(crate) use recent_data::RecentData;
 pub(crate) use restore::{Inconsistency, TreeBuilder};
@@ -66,6 +69,7 @@ pub(crate) struct NodeTree {
     free_head: NodeSlot,
     nodes: usize,
     index: Vec<Arc<HashTable<IndexEntry>>>,
+    pub(crate) clients: ClientIndex,
     pub(crate) recent_data: RecentData,
     pub(crate) templates: NameTemplates,
     // Randomly seeded against crafted hash collisions. This has no visible effect, because the index is
@@ -86,6 +90,8 @@ pub(crate) struct IndexKey {
     parent: NodeSlot,
     shard: usize,
     hash: u32,
+    /// The connection in the name of a registration.
+    client: Option<LeaseId>,
 }
 
 impl NodeTree {
@@ -102,6 +108,7 @@ impl NodeTree {
             free_head: NodeSlot::NONE,
             nodes: 0,
             index: (0..INDEX_SHARDS).map(|_| Arc::new(HashTable::new())).collect(),
+            clients: ClientIndex::default(),
             templates: NameTemplates::default(),
             recent_data: RecentData::default(),
             hasher: ahash::RandomState::new(),
@@ -170,7 +177,10 @@ impl NodeTree {
 
     /// The registrations of one instance have one key, whichever client and kind they have.
     pub(crate) fn index_key(&self, parent: NodeSlot, name: &[u8]) -> IndexKey {
-        self.key_of_stem(parent, instance_name(name))
+        IndexKey {
+            client: client_of_name(name),
+            ..self.key_of_stem(parent, instance_name(name))
+        }
     }
 
     fn key_of_stem(&self, parent: NodeSlot, stem: &[u8]) -> IndexKey {
@@ -182,6 +192,7 @@ impl NodeTree {
             parent,
             shard: (hash >> 32) as usize % INDEX_SHARDS,
             hash: hash as u32,
+            client: None,
         }
     }
 
@@ -242,6 +253,9 @@ impl NodeTree {
         {
             entry.remove();
         }
+        if let Some(client) = key.client {
+            self.clients.remove(client, key.parent, slot);
+        }
         if let Some(previous) = node.previous.some() {
             self.node_mut(previous).next = node.next;
         }
@@ -290,9 +304,12 @@ impl NodeTree {
         self.add_to_index(slot, key);
     }
 
-    fn add_to_index(&mut self, slot: NodeSlot, IndexKey { shard, hash, .. }: IndexKey) {
-        Arc::make_mut(&mut self.index[shard])
-            .insert_unique(spread(hash), IndexEntry { slot, hash }, |entry| spread(entry.hash));
+    fn add_to_index(&mut self, slot: NodeSlot, key: IndexKey) {
+        let entry = IndexEntry { slot, hash: key.hash };
+        Arc::make_mut(&mut self.index[key.shard]).insert_unique(spread(key.hash), entry, |entry| spread(entry.hash));
+        if let Some(client) = key.client {
+            self.clients.insert(client, key.parent, slot);
+        }
     }
 
     fn allocate(&mut self, node: TreeNode) -> NodeSlot {

@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::Instant;
 
 use orana_access::{ACCOUNT_CHECK_INTERVAL, AccessDenied, Account, Caller, Credentials, DigestChallenge, ProtocolKind};
-use orana_catalog::protected_spelling;
 use orana_core::registry::tree;
 use orana_member::panic_policy::Mutex;
 use orana_state::acl::limits;
@@ -136,10 +135,7 @@ impl ClientConnection {
             return false;
         }
         let identities = self.queue.lock().identities.clone();
-        let protected = self
-            .adapter
-            .member
-            .read(|state| protected_spelling(state, &applications, &identities));
+        let protected = self.adapter.catalog.protected_spelling(&applications, &identities);
         protected
             .inspect(|other| {
                 self.log_client_error(format_args!(

@@ -21,6 +21,7 @@ use crate::subscribers::ListReaders;
 /// The ZooKeeper protocol adapter, one for each listening address.
 pub struct ZooKeeperAdapter {
     pub(crate) member: MemberHandle,
+    pub(crate) catalog: Arc<orana_catalog::Catalog>,
     pub(crate) access: Arc<orana_access::AccessControl>,
     pub(crate) config: Arc<ZooKeeperSettings>,
     /// The counters for the four-letter words and the metrics.
@@ -49,13 +50,14 @@ pub struct ZooKeeperAdapter {
 impl ZooKeeperAdapter {
     /// Creates the protocol adapter of this member.
     pub fn new(
-        member: MemberHandle,
+        catalog: Arc<orana_catalog::Catalog>,
         config: Arc<ZooKeeperSettings>,
         access: Arc<orana_access::AccessControl>,
     ) -> Arc<ZooKeeperAdapter> {
         let output_budget = OutputBudget::new(config.transport.max_unread_bytes);
         Arc::new(ZooKeeperAdapter {
-            member,
+            member: catalog.member().clone(),
+            catalog,
             config,
             stats: ZooKeeperCounters::default(),
             access,

@@ -71,7 +71,7 @@ impl Adapters {
         let scheduler = admission.scheduler.clone();
         scheduler.spawn_tasks(member.clone(), tasks);
 
-        let zookeeper = ZooKeeperAdapter::new(member.clone(), Arc::new(config.zookeeper_settings()), access.clone());
+        let zookeeper = ZooKeeperAdapter::new(catalog.clone(), Arc::new(config.zookeeper_settings()), access.clone());
         catalog.add_source(Arc::downgrade(&zookeeper) as _);
         // Critical, because revoked accounts would otherwise keep their sessions.
         tasks.spawn_critical(

@@ -15,7 +15,7 @@ use orana_state::{
 
 use super::listed::tls_from_metadata;
 use super::tree_node::omit_url_metadata;
-use crate::{Author, Catalog, CatalogError, protected_spelling};
+use crate::{Author, Catalog, CatalogError};
 
 /// Four times the largest URL that `dubbo://` clients can register.
 const MAX_METADATA_BYTES: usize = 256 << 10;
@@ -127,10 +127,7 @@ impl Catalog {
         if !key.namespace.is_public() || !self.member.read_instances(is_new) {
             return Ok(());
         }
-        match self
-            .member
-            .read(|state| protected_spelling(state, &[&key.directory], &[]))
-        {
+        match self.protected_spelling(&[&key.directory], &[]) {
             Some(other) => Err(CatalogError::Protected(other)),
             None => Ok(()),
         }

@@ -1,6 +1,6 @@
 //! The permissions for a service that depend on what the tree contains.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use orana_access::{AccessDenied, Caller, Role, resources};
 use orana_state::registration::PUBLIC_NAMESPACE;
@@ -47,27 +47,45 @@ fn belongs_to_registry(state: &State, directory: &str) -> bool {
             .is_none_or(|node| node.children().next().is_none())
 }
 
-/// The directory of an application whose name differs from that of one of `directories` only in case, and whose ACL keeps a client
-/// with these identities from registering. Eureka clients get `BANK` and `bank` as one application, so a new spelling
-/// would bypass that ACL. Visits all applications.
-pub fn protected_spelling(state: &State, directories: &[&str], identities: &[ClientIdentity]) -> Option<String> {
-    let mut spellings: HashMap<String, Vec<&str>> = HashMap::new();
-    for name in directories
+/// The first of the `existing` directories that is another spelling than one of the `wanted` ones, and in which a client with
+/// these identities may not register.
+fn first_protected(
+    state: &State,
+    wanted: &[&str],
+    existing: &[ServiceDirectory],
+    identities: &[ClientIdentity],
+) -> Option<String> {
+    let mut others = existing
         .iter()
-        .filter_map(|directory| directory.strip_prefix("/services/"))
-    {
-        spellings.entry(name.to_uppercase()).or_default().push(name);
-    }
-    let applications = state.node("/services").filter(|_| !spellings.is_empty())?.children();
-    let protected = applications.filter(|node| !node.permits(Permission::Create, identities));
-    let other = protected.map(|node| node.name().to_string()).find(|other| {
-        let mut names = spellings.get(&other.to_uppercase()).into_iter().flatten();
-        names.any(|name| name != other)
-    })?;
-    Some(format!("/services/{other}"))
+        .map(|directory| &*directory.path)
+        .filter(|other| wanted.iter().any(|path| path != other));
+    let is_protected = |other: &&str| {
+        state
+            .node(other)
+            .is_some_and(|node| !node.permits(Permission::Create, identities))
+    };
+    others.find(is_protected).map(str::to_owned)
 }
 
 impl Catalog {
+    /// The directory of an application whose name differs from that of one of `directories` only in case, and whose ACL keeps a
+    /// client with these identities from registering. Eureka clients get `BANK` and `bank` as one application, so a new
+    /// spelling would bypass that ACL.
+    pub fn protected_spelling(&self, directories: &[&str], identities: &[ClientIdentity]) -> Option<String> {
+        // Each application is looked up once, however many spellings a transaction has.
+        let mut applications: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for directory in directories {
+            if let Some(name) = directory.strip_prefix("/services/") {
+                applications.entry(name.to_uppercase()).or_default().push(directory);
+            }
+        }
+        applications.iter().find_map(|(name, wanted)| {
+            let existing = self.applications_named(name);
+            self.member
+                .read(|state| first_protected(state, wanted, &existing, identities))
+        })
+    }
+
     /// Keeps a client that is [confined to the registry](Caller::is_confined_to_registry) from using a Nacos group to
     /// write into the locks and other nodes of ZooKeeper clients.
     pub(crate) fn check_registry_directory(
@@ -170,14 +188,13 @@ mod tests {
             ("the ACL admits the client", "/services/BANK", "bank:hash", None),
             ("the same spelling meets the ACL", "/services/bank", "eve:hash", None),
             ("an open application", "/services/SHOP", "eve:hash", None),
-            ("another name", "/services/BANK2", "eve:hash", None),
-            ("another group", "/pay/BANK", "eve:hash", None),
         ] {
             let identity = ClientIdentity {
                 scheme: "digest".into(),
                 id: digest.into(),
             };
-            let protected = protected_spelling(&fixture.state, &[directory], &[identity]);
+            let existing = [ServiceDirectory::public(&directory.to_lowercase())];
+            let protected = first_protected(&fixture.state, &[directory], &existing, &[identity]);
             assert_eq!(protected.as_deref(), expected, "{case}");
         }
     }

@@ -94,7 +94,7 @@ impl Subject {
     /// subject, because its ID differs in each fork.
     pub(super) fn renewed_by(state: &State, lease: LeaseId) -> Subject {
         let is_own = state.sole_registration(lease).is_some_and(|sole| sole.client.is_none());
-        let key = is_own.then(|| state.registration_keys(lease, None).pop()).flatten();
+        let key = is_own.then(|| state.registration_keys(lease).pop()).flatten();
         key.map_or(Subject::Lease(lease), Subject::Registration)
     }
 
@@ -270,7 +270,7 @@ impl Overlay {
             return true;
         }
         let is_used = || {
-            let keys = self.state.registration_keys(lease, None);
+            let keys = self.state.registration_keys(lease);
             keys.iter()
                 .any(|key| key.client == Some(lease) && !key.protocol.is_copy())
         };

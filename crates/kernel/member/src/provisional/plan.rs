@@ -257,7 +257,7 @@ impl Overlay {
         let Some(lease) = self.state.lease(id) else {
             return steps;
         };
-        let keys = self.state.registration_keys(id, None);
+        let keys = self.state.registration_keys(id);
         let period_ms = lease.period_ms;
         let secret = lease.secret;
         let owner = match self.state.heartbeat_status(id) {

@@ -34,7 +34,7 @@ use crate::tree::acl::AclTable;
 use crate::tree::node::{NodeOwner, NodeSlot, TreeNode};
 use crate::tree::query::NodeRef;
 
-pub(crate) use node_name::{RegistrationName, instance_name};
+pub(crate) use node_name::{RegistrationName, client_of_name, instance_name};
 pub use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
 
 /// The area of the system part that contains the registrations.

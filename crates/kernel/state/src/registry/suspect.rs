@@ -99,25 +99,33 @@ impl State {
         self.owned_slots(lease).filter_map(|slot| self.service_of(slot))
     }
 
-    /// The registrations that a lease owns, apart from nodes of the tree; only those in `within` if it is given.
-    pub fn registration_keys(&self, lease: LeaseId, within: Option<&ServiceDirectory>) -> Vec<RegistrationKey> {
-        let wanted = within.map(|directory| self.registration_directory(&directory.namespace, &directory.path));
-        let key = |slot: NodeSlot| {
-            let directory = self.tree.node(slot).parent;
-            if wanted.is_some_and(|wanted| wanted != Some(directory)) {
-                return None;
-            }
-            let namespace = self.namespace_of(slot)?;
-            let registration = self.registration_ref(slot)?;
-            Some(RegistrationKey {
-                namespace: NamespaceId::from_stored(namespace),
-                directory: format!("/{}", self.tree.node(directory).system_name()).into(),
-                name: registration.name.into(),
-                protocol: registration.protocol,
-                client: registration.client,
-            })
+    /// The registrations that a lease owns, apart from nodes of the tree.
+    pub fn registration_keys(&self, lease: LeaseId) -> Vec<RegistrationKey> {
+        let slots = self.owned_slots(lease);
+        slots.filter_map(|slot| self.registration_key(slot)).collect()
+    }
+
+    /// What the connection with this lease has registered in one directory, and still owns. Visits no other registration.
+    pub fn registration_keys_in(&self, client: LeaseId, directory: &ServiceDirectory) -> Vec<RegistrationKey> {
+        let Some(directory) = self.registration_directory(&directory.namespace, &directory.path) else {
+            return Vec::new();
         };
-        self.owned_slots(lease).filter_map(key).collect()
+        let slots = self.tree.clients.registrations(client, directory);
+        let owned = slots.filter(|slot| self.tree.node(*slot).owner() == NodeOwner::Lease(client));
+        owned.filter_map(|slot| self.registration_key(slot)).collect()
+    }
+
+    fn registration_key(&self, slot: NodeSlot) -> Option<RegistrationKey> {
+        let namespace = self.namespace_of(slot)?;
+        let registration = self.registration_ref(slot)?;
+        let directory = self.tree.node(self.tree.node(slot).parent);
+        Some(RegistrationKey {
+            namespace: NamespaceId::from_stored(namespace),
+            directory: format!("/{}", directory.system_name()).into(),
+            name: registration.name.into(),
+            protocol: registration.protocol,
+            client: registration.client,
+        })
     }
 
     /// Whether a lease owns an ephemeral node of the tree that is no registration. Such a node can be a lock or

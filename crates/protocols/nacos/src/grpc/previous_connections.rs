@@ -170,7 +170,7 @@ async fn open_connections(
 
 /// The registrations of a lease that another connection has registered later.
 fn repeated_keys(state: &State, lease: LeaseId) -> Vec<RegistrationKey> {
-    let mut keys = state.registration_keys(lease, None);
+    let mut keys = state.registration_keys(lease);
     keys.retain(|key| {
         let alike = state.registrations_like(key);
         let mut later = alike.iter().skip_while(|other| other.client != key.client).skip(1);
@@ -206,10 +206,10 @@ impl MemberQuery for ConnectionQuery {
 /// Tells the other members which of their leases belong to a connection of this member.
 pub(super) fn answer_members(adapter: &Arc<NacosGrpcAdapter>) {
     adapter.member.answer(adapter, |adapter, query: ConnectionQuery| {
-        let connections = adapter.connections.all();
-        Ok(connections
+        let connections = query
+            .leases
             .iter()
-            .filter_map(|connection| query.apply(connection))
-            .collect())
+            .filter_map(|lease| adapter.member.lease_holder(*lease));
+        Ok(connections.filter_map(|connection| query.apply(&connection)).collect())
     });
 }

@@ -62,7 +62,7 @@ impl NamingService {
     /// What the connection with this lease has registered for a service.
     pub(crate) fn published_keys(&self, service: &ServiceId, lease: LeaseId) -> Vec<RegistrationKey> {
         let member = self.catalog.member();
-        let mut keys = member.read_instances(|state| state.registration_keys(lease, Some(service.directory())));
+        let mut keys = member.read_instances(|state| state.registration_keys_in(lease, service.directory()));
         keys.retain(|key| registration::belongs_to(service, key));
         keys
     }

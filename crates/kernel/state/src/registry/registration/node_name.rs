@@ -86,6 +86,13 @@ pub(crate) fn instance_name(node: &[u8]) -> &[u8] {
     &node[SYMBOL_BYTES..end]
 }
 
+/// The client if `node` looks like the name of a registration that has one.
+pub(crate) fn client_of_name(node: &[u8]) -> Option<LeaseId> {
+    symbols(node)?;
+    let suffix = &node[memchr::memrchr(CLIENT_SEPARATOR as u8, node)?..];
+    split_client(str::from_utf8(suffix).ok()?).1
+}
+
 fn symbols(node: &[u8]) -> Option<(ClientProtocol, InstanceKind)> {
     let [protocol, kind] = node.first_chunk()?;
     let (protocol, _) = PROTOCOLS.iter().find(|(_, symbol)| symbol == protocol)?;
@@ -152,6 +159,7 @@ mod tests {
             };
             let node = RegistrationName::encode(&key, InstanceKind::Plain);
             assert_eq!(instance_name(node.as_bytes()), b"h:1");
+            assert_eq!(client_of_name(node.as_bytes()), client);
             for node in [Cow::Borrowed(&*node), Cow::Owned(node.clone())] {
                 let parsed = RegistrationName::parse(node).expect("a name");
                 assert_eq!((&*parsed.name, parsed.client), ("h:1", client));

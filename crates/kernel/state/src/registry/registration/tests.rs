@@ -605,3 +605,42 @@ fn zookeeper_clients_see_only_instances_that_take_calls() {
         assert_eq!(registry.names().len(), 1 + usize::from(enabled && healthy));
     }
 }
+
+#[test]
+fn the_index_of_connections_agrees_with_their_leases_after_any_writes_and_in_a_snapshot() {
+    let mut registry = Registry::new();
+    let clients = [registry.session(), registry.session()];
+    let directories = ["/services/shop", "/services/pay"];
+    let mut random = fastrand::Rng::with_seed(1);
+    for _ in 0..200 {
+        let client = clients[random.usize(..2)];
+        let key = RegistrationKey {
+            namespace: NamespaceId::public(),
+            directory: directories[random.usize(..2)].into(),
+            // Long names share a template.
+            name: format!("{}{}", "a".repeat(400 * random.usize(..2)), random.u8(..3)).into(),
+            protocol: ClientProtocol::Nacos,
+            client: Some(client),
+        };
+        let action = if random.bool() {
+            CommandAction::Deregister { key, ends_lease: false }
+        } else {
+            CommandAction::Register(Registration {
+                key,
+                kind: [InstanceKind::Plain, InstanceKind::DubboApplication][random.usize(..2)],
+                record: Vec::new(),
+                owner: RegistrationOwner::Lease(client),
+            })
+        };
+        let _ = registry.apply(None, action);
+
+        let restored = State::decode(registry.state.encode()).expect("a snapshot");
+        for state in [&registry.state, &restored] {
+            let indexed =
+                directories.map(|path| state.registration_keys_in(client, &crate::ServiceDirectory::public(path)));
+            let mut keys = [indexed.concat(), state.registration_keys(client)];
+            keys.iter_mut().for_each(|keys| keys.sort());
+            assert_eq!(keys[0], keys[1]);
+        }
+    }
+}
