@@ -92,6 +92,23 @@ impl Catalog {
         Ok(self.index.listing(directory))
     }
 
+    /// As [`Catalog::listing`], for a request thread. `None` if the directory is large and has to be read first.
+    ///
+    /// # Errors
+    /// The same.
+    pub fn ready_listing(
+        &self,
+        caller: &Caller,
+        directory: &ServiceDirectory,
+    ) -> Result<Option<Arc<Listing>>, CatalogError> {
+        caller.check_reading(&directory.namespace, &directory.path)?;
+        if let Some(listing) = self.index.entry(directory).and_then(|entry| entry.fresh_listing()) {
+            return Ok(Some(listing));
+        }
+        let is_small = self.member.read_instances(|state| is_small(state, directory));
+        Ok(is_small.then(|| self.index.listing(directory)))
+    }
+
     /// Subscribes to the instances in a directory.
     ///
     /// # Errors
@@ -153,9 +170,14 @@ impl Catalog {
 impl ListingSubscription {
     /// The present instances. Changes after this call complete [`ListingSubscription::changed`].
     pub fn listing(&mut self) -> Arc<Listing> {
+        self.mark_unchanged();
+        self.entry.read(&self.catalog.member)
+    }
+
+    /// Lets only later changes complete [`ListingSubscription::changed`]. The caller reads the directory next.
+    pub fn mark_unchanged(&mut self) {
         self.catalog.index.apply_marks();
         self.changes.mark_unchanged();
-        self.entry.read(&self.catalog.member)
     }
 
     /// Waits for a change, which may not affect this client's list. Cancel safe.
@@ -418,6 +440,12 @@ impl IndexTable {
 }
 
 impl IndexEntry {
+    /// `None` if the listing is stale, or another thread may be reading the directory.
+    fn fresh_listing(&self) -> Option<Arc<Listing>> {
+        let current = self.listing.try_lock()?;
+        current.clone().filter(|_| !self.is_stale.load(Ordering::Acquire))
+    }
+
     fn read(&self, member: &MemberHandle) -> Arc<Listing> {
         let mut current = self.listing.lock();
         // The flag is reset first: a change during the read sets it again.
@@ -435,9 +463,12 @@ impl IndexEntry {
 
 fn read_listing(member: &MemberHandle, directory: &ServiceDirectory, previous: Option<&Listing>) -> Listing {
     let read = |state: &State| Listing::read(state, directory, previous);
-    let of_small =
-        member.read_instances(|state| (state.entry_count(directory) <= MAX_LOCKED_ENTRIES).then(|| read(state)));
+    let of_small = member.read_instances(|state| is_small(state, directory).then(|| read(state)));
     of_small.unwrap_or_else(|| read(&member.read_instances(State::clone)))
+}
+
+fn is_small(state: &State, directory: &ServiceDirectory) -> bool {
+    state.entry_count(directory) <= MAX_LOCKED_ENTRIES
 }
 
 /// The directories that have instances, settings or a site policy of a service, or a mapping of Dubbo 3.

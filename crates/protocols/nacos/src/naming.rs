@@ -7,22 +7,24 @@ mod encoded_list;
 mod error;
 mod names;
 mod publication;
+mod query;
 mod registration;
 mod service_list;
+mod shared_builds;
 
-use std::convert::Infallible;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
 use orana_access::Caller;
-use orana_catalog::{Author, Catalog, CatalogError, Listing, ListingSubscription, NewRegistration, ServiceId};
-use orana_core::{Category, Timestamp};
-use orana_member::wall_time;
+use orana_catalog::{Author, Catalog, CatalogError, NewRegistration, ServiceId};
+use orana_core::Category;
 use orana_state::{ClientProtocol, LeaseId, RegistrationKey};
 use orana_wire::nacos::{Instance, ServiceName};
 
 use names::group_or_default;
 use registration::InstanceLifetime;
+use shared_builds::SharedBuilds;
 
 pub(crate) use beat::HeartbeatSchedule;
 pub use beat::heartbeat_interval;
@@ -30,22 +32,14 @@ pub(crate) use encoded_list::EncodedList;
 pub(crate) use error::NamingError;
 pub(crate) use names::{check_group, namespace_id, service_id};
 pub(crate) use publication::PublishedInstance;
+pub(crate) use query::NamingSubscription;
 pub use registration::imported_registration;
 pub(crate) use service_list::{InstanceFilter, NameStyle, NamedInstance, instance_id};
-
-/// Limits the retries for a list that keeps changing. Its next push corrects the order anyway.
-const MAX_READS: usize = 3;
 
 /// The service. One for all clients of this member.
 pub(crate) struct NamingService {
     catalog: Arc<Catalog>,
-}
-
-/// A subscription to one service.
-pub(crate) struct NamingSubscription {
-    naming: Arc<NamingService>,
-    service: ServiceId,
-    listings: ListingSubscription,
+    large_lists: SharedBuilds<Result<EncodedList, NamingError>>,
 }
 
 /// What is known about the earlier registrations and deregistrations of a connection.
@@ -68,7 +62,10 @@ pub(crate) struct ServicePage {
 
 impl NamingService {
     pub(crate) fn new(catalog: Arc<Catalog>) -> Arc<NamingService> {
-        Arc::new(NamingService { catalog })
+        Arc::new(NamingService {
+            catalog,
+            large_lists: SharedBuilds::default(),
+        })
     }
 
     /// Registers one instance, or replaces its registration. An ephemeral one lives as long as its client
@@ -144,7 +141,7 @@ impl NamingService {
     ) -> Result<Vec<LeaseId>, NamingError> {
         let translate = |instance| registration::registration(service, instance, InstanceLifetime::Connection(lease));
         let registrations: Vec<NewRegistration> = instances.iter().cloned().map(translate).collect::<Result<_, _>>()?;
-        let keys: Vec<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
+        let keys: BTreeSet<RegistrationKey> = registrations.iter().map(|one| one.key.clone()).collect();
         let mut previous = self.published_keys(service, lease);
         previous.retain(|key| !keys.contains(key));
         let register = |registration| async move {
@@ -167,59 +164,10 @@ impl NamingService {
             .collect())
     }
 
-    /// The instances of a service. An unknown service has no instances.
-    pub(crate) fn query(
-        &self,
-        caller: &Caller,
-        service: &ServiceId,
-        filter: &InstanceFilter,
-        style: NameStyle,
-    ) -> Result<EncodedList, NamingError> {
-        let (listing, time) = read_with_time(|| self.catalog.listing(caller, service.directory()))?;
-        Ok(self.encoded(service, &listing, filter, style, time))
-    }
-
-    fn encoded(
-        &self,
-        service: &ServiceId,
-        listing: &Listing,
-        filter: &InstanceFilter,
-        style: NameStyle,
-        time: Timestamp,
-    ) -> EncodedList {
-        let format = filter.format_name(service, style, "json");
-        let encode = || self.encode(service, listing, filter, style);
-        let timeless = self.catalog.encoded(listing, &format, encode);
-        EncodedList::new(self.catalog.clone(), listing, &format, timeless, time)
-    }
-
-    fn encode(&self, service: &ServiceId, listing: &Listing, filter: &InstanceFilter, style: NameStyle) -> Vec<u8> {
-        let list = service_list::ServiceList {
-            service,
-            instances: service_list::instances(service, listing),
-            protect_threshold: self.catalog.protect_threshold(service),
-        };
-        list.encode(filter, style)
-    }
-
     /// All instances of a service, also disabled ones.
     pub(crate) fn instances(&self, caller: &Caller, service: &ServiceId) -> Result<Vec<NamedInstance>, NamingError> {
         let listing = self.catalog.listing(caller, service.directory())?;
         Ok(service_list::instances(service, &listing))
-    }
-
-    /// Follows a service.
-    pub(crate) fn subscribe(
-        self: &Arc<Self>,
-        caller: &Caller,
-        share: &orana_member::ClientShare,
-        service: &ServiceId,
-    ) -> Result<NamingSubscription, NamingError> {
-        Ok(NamingSubscription {
-            naming: self.clone(),
-            service: service.clone(),
-            listings: self.catalog.subscribe(caller, share, service.directory())?,
-        })
     }
 
     /// One page of the names of the services in a group, without the group. `page` counts from 1; page 0 is
@@ -286,36 +234,9 @@ impl NamingService {
     }
 }
 
-/// Returns a listing and a time at which it was current, so that a newer list never has an earlier time.
-fn read_with_time<E>(mut read: impl FnMut() -> Result<Arc<Listing>, E>) -> Result<(Arc<Listing>, Timestamp), E> {
-    let mut listing = read()?;
-    for _ in 1..MAX_READS {
-        let time = wall_time();
-        let again = read()?;
-        if again.revision == listing.revision {
-            return Ok((again, time));
-        }
-        listing = again;
-    }
-    Ok((listing, wall_time()))
-}
-
 fn is_of_nacos_client(instance: &orana_catalog::Instance) -> bool {
     let mut registrations = instance.registrations.iter();
     registrations.any(|registration| registration.protocol == Some(ClientProtocol::Nacos))
-}
-
-impl NamingSubscription {
-    /// Waits for a change of the service since the last [`NamingSubscription::current`]. Cancel safe.
-    pub(crate) async fn changed(&mut self) {
-        self.listings.changed().await;
-    }
-
-    /// As [`NamingService::query`].
-    pub(crate) fn current(&mut self, filter: &InstanceFilter, style: NameStyle) -> EncodedList {
-        let Ok((listing, time)) = read_with_time(|| Ok::<_, Infallible>(self.listings.listing()));
-        self.naming.encoded(&self.service, &listing, filter, style, time)
-    }
 }
 
 impl ServicePage {

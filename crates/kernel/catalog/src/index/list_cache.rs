@@ -67,9 +67,13 @@ impl Catalog {
     /// An encoding of a listing. `encode` is called unless the cache has it. `format` names the protocol and all
     /// else that the encoding depends on.
     pub fn encoded(&self, listing: &Listing, format: &str, encode: impl FnOnce() -> Vec<u8>) -> Bytes {
-        let directory = &listing.directory;
-        let key = [directory.namespace.as_str(), &directory.path, "\0", format].concat();
-        self.lists.get_or_encode(&key, listing.serial, encode)
+        self.lists
+            .get_or_encode(&key_of(listing, format), listing.serial, encode)
+    }
+
+    /// The result of an earlier [`Catalog::encoded`], if the cache still has it.
+    pub fn cached(&self, listing: &Listing, format: &str) -> Option<Bytes> {
+        self.lists.get(&key_of(listing, format), listing.serial)
     }
 
     /// As [`Catalog::encoded`], for a document that is not made from one listing. `serial` differs whenever the document does.
@@ -81,6 +85,11 @@ impl Catalog {
     pub fn cached_document(&self, name: &str, serial: u64) -> Option<Bytes> {
         self.lists.get(name, serial)
     }
+}
+
+fn key_of(listing: &Listing, format: &str) -> String {
+    let directory = &listing.directory;
+    [directory.namespace.as_str(), &directory.path, "\0", format].concat()
 }
 
 #[cfg(test)]

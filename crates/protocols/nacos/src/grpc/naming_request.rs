@@ -86,12 +86,12 @@ pub(super) async fn respond(context: &RequestContext<'_>, request: ClientRequest
             service,
             clusters,
             healthy_only,
-        } => query(context, &service, &InstanceFilter { clusters, healthy_only }),
+        } => query(context, &service, &InstanceFilter { clusters, healthy_only }).await,
         ClientRequest::SubscribeService {
             service,
             clusters,
             subscribe,
-        } => change_subscription(context, &service, clusters, subscribe),
+        } => change_subscription(context, &service, clusters, subscribe).await,
         ClientRequest::ListServices { service, page, size } => {
             Box::pin(list_services(context, &service, page, size)).await
         }
@@ -221,7 +221,7 @@ async fn replace_abandoned_batches(
     Ok(())
 }
 
-fn query(
+async fn query(
     context: &RequestContext<'_>,
     service: &NacosServiceKey,
     filter: &InstanceFilter,
@@ -231,7 +231,9 @@ fn query(
         clusters: filter.clusters.clone(),
     };
     let naming = &context.adapter.naming;
-    let list = naming.query(&context.caller, &id.service, filter, NameStyle::Plain)?;
+    let list = naming
+        .query(&context.caller, &id.service, filter, NameStyle::Plain)
+        .await?;
     // A subscriber that also polls keeps the response. If that has a change which is being coalesced and is then undone,
     // no push would ever correct it.
     let services = context.connection.services.lock();
@@ -247,7 +249,7 @@ fn query(
     Ok(Response::List(message))
 }
 
-fn change_subscription(
+async fn change_subscription(
     context: &RequestContext<'_>,
     service: &NacosServiceKey,
     clusters: String,
@@ -259,7 +261,7 @@ fn change_subscription(
     };
     replace_subscription(context, context.connection.services.lock(), &id, subscribe)?;
     // After subscribing, so that no change is missed.
-    query(context, service, &id.filter())
+    query(context, service, &id.filter()).await
 }
 
 /// Ends the client's subscription to a topic, if it has one. With `subscribe`, it gets a new one with its own push.

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 use super::cursor::ListVersion;
 use super::response::{ListMessage, next_push_id};
 use super::service_topic::{PublishedList, ServiceTopic};
-use crate::naming::{NameStyle, NamingSubscription};
+use crate::naming::{NameStyle, NamingError, NamingSubscription};
 
 /// How long after its first subscription a service without instances is pushed as empty. Clients reconnect and
 /// register again within that time.
@@ -73,24 +73,27 @@ impl TopicPublisher {
                     tokio::time::sleep(due - caused_at).await;
                 }
             }
-            self.publish(has_changed, caused_at);
+            if let Err(error) = self.publish(has_changed, caused_at).await {
+                tracing::warn!(%error, service = %self.topic.id.service, "cannot read a list for its subscribers");
+            }
         }
     }
 
-    fn publish(&mut self, has_changed: bool, caused_at: std::time::Instant) {
+    async fn publish(&mut self, has_changed: bool, caused_at: std::time::Instant) -> Result<(), NamingError> {
         let id = &self.topic.id;
         self.newcomers.extend(self.topic.take_newcomers());
         let revision = self.catalog.revision();
-        let list = self.changes.current(&id.filter(), NameStyle::Plain);
+        let list = self.changes.current(&id.filter(), NameStyle::Plain).await?;
         if has_bug(Bug::LostPush) && self.previous.is_some_and(|(_, bytes)| list.len() < bytes) {
-            return self.topic.skip_list(&std::mem::take(&mut self.newcomers));
+            self.topic.skip_list(&std::mem::take(&mut self.newcomers));
+            return Ok(());
         }
         let content = list.content_hash();
         let previous = self.previous.replace((content, list.len()));
         // The read for a new subscriber can include a change that has not woken this task yet.
         let is_news = has_changed || previous.is_some_and(|(previous, _)| previous != content);
         if !is_news && Instant::now() < self.empty_list_from && list.has_no_hosts() {
-            return;
+            return Ok(());
         }
         let newcomers = std::mem::take(&mut self.newcomers);
         let serial = list.serial;
@@ -122,5 +125,6 @@ impl TopicPublisher {
                 .push_pacer()
                 .record(&mut self.pace, cost, now, now);
         }
+        Ok(())
     }
 }

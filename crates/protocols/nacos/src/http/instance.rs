@@ -98,7 +98,10 @@ pub(super) async fn beat(request: NamingRequest) -> HandlerResult {
 /// The object `ServiceInfo`. As in Nacos, it is never compressed: the C++ client offers gzip but cannot decode it.
 pub(super) async fn list(request: NamingRequest) -> HandlerResult {
     let (service, filter, style) = list_query(&request)?;
-    let list = request.naming().query(&request.caller, &service, &filter, style)?;
+    let list = request
+        .naming()
+        .query(&request.caller, &service, &filter, style)
+        .await?;
     Ok(Reply::Encoded(list.to_bytes()))
 }
 
@@ -140,7 +143,8 @@ pub(super) async fn list_array(request: NamingRequest) -> HandlerResult {
     let filter = filter(&request.parameters);
     let info = request
         .naming()
-        .query(&request.caller, &service, &filter, NameStyle::Grouped)?;
+        .query(&request.caller, &service, &filter, NameStyle::Grouped)
+        .await?;
     let mut info: Value =
         serde_json::from_slice(&info.to_bytes()).map_err(|error| NamingError::Failed(error.to_string()))?;
     Ok(Reply::Json(info.get_mut("hosts").map(Value::take).unwrap_or_default()))

@@ -198,7 +198,10 @@ impl UdpPushTask {
             clusters: watched.topic.clusters.clone(),
             healthy_only: false,
         };
-        let list = watched.subscription.current(&filter, NameStyle::Grouped);
+        // Without the push, the clients get the change when they poll.
+        let Ok(list) = watched.subscription.current(&filter, NameStyle::Grouped).await else {
+            return;
+        };
         let content = list.content_hash();
         let mut cost = PushCost::of_encoding(list.len());
         if self.member.is_provisional() {
@@ -232,7 +235,7 @@ impl UdpPushTask {
         }
         let mut subscription = self.naming.subscribe(caller, &share, &topic.service).ok()?;
         // The client has this list already.
-        subscription.current(&InstanceFilter::default(), NameStyle::Grouped);
+        subscription.mark_unchanged();
         self.clients.entry(topic.clone()).or_default().insert(address, client);
         Some(subscription)
     }

@@ -15,6 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 const TIME_FIELD: &[u8] = br#""lastRefTime":"#;
 
 /// One reading of a service, as the JSON object `ServiceInfo`.
+#[derive(Clone)]
 pub(crate) struct EncodedList {
     catalog: Arc<Catalog>,
     /// Identifies service and filter in the catalog's cache.
@@ -23,6 +24,9 @@ pub(crate) struct EncodedList {
     pub(crate) serial: u64,
     /// The whole list with the time 0.
     timeless: Bytes,
+    content_hash: u64,
+    /// The shared part, once it is compressed.
+    deflated: Option<Bytes>,
     /// The position of the time in `timeless`.
     time_at: usize,
     /// The time, and the fields after it.
@@ -30,24 +34,48 @@ pub(crate) struct EncodedList {
 }
 
 impl EncodedList {
-    /// `timeless` is the encoding of `listing` that the catalog caches as `format`.
-    pub(super) fn new(
-        catalog: Arc<Catalog>,
-        listing: &Listing,
-        format: &str,
-        timeless: Bytes,
-        time: Timestamp,
-    ) -> Self {
+    /// What the catalog caches of a list with the time 0: the JSON, and then its hash.
+    pub(super) fn cache_entry(mut timeless: Vec<u8>) -> Vec<u8> {
+        timeless.extend(xxh3_64(&timeless).to_le_bytes());
+        timeless
+    }
+
+    /// `cached` is the [`EncodedList::cache_entry`] of `listing` in this `format`.
+    pub(super) fn new(catalog: Arc<Catalog>, listing: &Listing, format: &str, cached: &Bytes, time: Timestamp) -> Self {
         let directory = &listing.directory;
-        let (time_at, end) = split_at_time(&timeless, time);
+        let (timeless, hash) = cached.split_last_chunk().unwrap_or((&[], &[0; _]));
+        let (time_at, end) = split_at_time(timeless, time);
         EncodedList {
             catalog,
             cache_name: ["deflated ", &directory.namespace, &directory.path, "\0", format].concat(),
             serial: listing.serial,
-            timeless,
+            timeless: cached.slice_ref(timeless),
+            content_hash: u64::from_le_bytes(*hash),
+            deflated: None,
             time_at,
             end,
         }
+    }
+
+    /// Compresses the instances now, so that [`EncodedList::gzip_between`] is cheap. Blocks.
+    pub(super) fn compress(&mut self) {
+        self.deflated = Some(self.deflated());
+    }
+
+    /// As [`EncodedList::compress`], if the cache has the result. Returns whether it has.
+    pub(super) fn find_compressed(&mut self) -> bool {
+        self.deflated = self.catalog.cached_document(&self.cache_name, self.content_hash);
+        self.deflated.is_some()
+    }
+
+    /// The instances are compressed once for each content.
+    fn deflated(&self) -> Bytes {
+        let deflate = || gzip::deflate_part(self.parts()[0]);
+        let cached = || {
+            self.catalog
+                .encoded_document(&self.cache_name, self.content_hash, deflate)
+        };
+        self.deflated.clone().unwrap_or_else(cached)
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -65,7 +93,7 @@ impl EncodedList {
 
     /// Equal for two readings that differ only in their time.
     pub(crate) fn content_hash(&self) -> u64 {
-        xxh3_64(&self.timeless)
+        self.content_hash
     }
 
     /// Within a text of the list, the quotes would be escaped.
@@ -73,14 +101,10 @@ impl EncodedList {
         memmem::find(&self.timeless, br#""hosts":[]"#).is_some()
     }
 
-    /// The JSON between `head` and `tail`, in the format gzip. The instances are compressed once for each content.
+    /// The JSON between `head` and `tail`, in the format gzip.
     pub(crate) fn gzip_between(&self, head: &[u8], tail: &[u8]) -> Vec<u8> {
         let [shared, end] = self.parts();
-        let deflate = || gzip::deflate_part(shared);
-        let deflated = self
-            .catalog
-            .encoded_document(&self.cache_name, self.content_hash(), deflate);
-        gzip::join(head, shared, &deflated, &[end, tail].concat())
+        gzip::join(head, shared, &self.deflated(), &[end, tail].concat())
     }
 }
 

@@ -159,3 +159,34 @@ async fn an_empty_list_is_pushed_to_a_new_subscriber_only_after_a_delay() {
     assert!(matches!(pushed, ServerPush::Service(list) if ports(&list).is_empty()));
     assert!(started.elapsed() >= super::super::topic_publisher::EMPTY_LIST_DELAY);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn queries_and_pushes_of_a_large_service_have_each_write_that_was_acknowledged_before() {
+    const LARGE: u16 = 600;
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let caller = caller(&adapter);
+    let service = service_id("", "", "shop").expect("a service");
+    let register = async |port| {
+        let instance = Instance::new("10.0.0.1", port, BTreeMap::new());
+        adapter
+            .naming
+            .register(&caller, &service, instance)
+            .await
+            .expect("registered");
+    };
+    futures_util::future::join_all((0..LARGE).map(register)).await;
+    let reader = TestClient::connect(&adapter, 1).await;
+    let mut subscriber = TestClient::connect(&adapter, 2).await;
+    subscriber.subscribe().await;
+
+    let write_and_read = async |first: u16| {
+        for port in first..first + 5 {
+            register(port).await;
+            assert!(reader.ports().await.contains(&port), "{port}");
+        }
+    };
+    futures_util::future::join_all((0..8).map(|writer| write_and_read(LARGE + 5 * writer))).await;
+
+    while subscriber.pushed_ports().await.len() < usize::from(LARGE) + 40 {}
+}
