@@ -11,6 +11,7 @@
 //! sent again. The state applies each batch once and in order, see `State::start_batch`. Commands that have
 //! timed out are withdrawn from the batch first, see [`timeouts`].
 
+mod batching;
 pub(crate) mod forward_permit;
 mod forwarded;
 pub(crate) mod pause_guard;
@@ -27,6 +28,7 @@ use orana_state::{Command, CommandAction, LeaseId};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use self::batching::drain_batch;
 use self::forwarded::{ForwardedBatch, drain_forwarded};
 use self::timeouts::TimedOutCallers;
 use crate::cluster::LEADER_RETRY_DELAY;
@@ -41,10 +43,6 @@ use crate::runtime::panic_policy::Mutex;
 
 pub(crate) use self::forwarded::ForwardRequest;
 
-/// Limits the time for which applying a batch blocks readers.
-const MAX_BATCH_COMMANDS: usize = 2048;
-/// A batch exceeds this size only if it holds a single command.
-const MAX_BATCH_BYTES: usize = 1 << 20;
 /// Caps a single command, and the forwarded batches in one entry, so that an entry fits in a peer frame.
 pub(crate) const MAX_COMMAND_BYTES: usize = 32 << 20;
 /// One batch is being written, one is being applied, and one is between the two.
@@ -115,7 +113,7 @@ impl Proposer {
         &self.disk
     }
 
-    /// Queues a command. Commands of one caller keep their order. Never blocks: protocol adapters check
+    /// Queues a command. The commands of one caller, and those of one lease, keep their order. Never blocks: protocol adapters check
     /// [`Proposer::has_capacity`] before they read more from a client.
     pub(crate) fn submit(&self, command: Command, bytes: usize, completion: Arc<dyn Completion>, tag: u64) {
         let lease = lease_in_use(&command.action);
@@ -406,9 +404,25 @@ impl Proposer {
 
     /// Takes waiting commands from the queue.
     fn next_batch(&self, number: &mut u64) -> Option<UnappliedBatch> {
+        // The state is locked first, as it is when a completion submits a command. Most batches do not need it.
+        let ends_leases = self
+            .queue
+            .lock()
+            .pending
+            .iter()
+            .any(|one| batching::ended_lease(&one.command).is_some());
+        let state = ends_leases.then(|| self.replica.state.read());
+        let owned_nodes = |lease| Some(state.as_ref()?.lease(lease)?.owned as usize);
         let mut queue = self.queue.lock();
         let queued_for = queue.pending.first()?.since.elapsed();
-        let (commands, waiters, bytes) = drain_batch(&mut queue.pending);
+        let taken = drain_batch(
+            &mut queue.pending,
+            |lease| owned_nodes(lease).unwrap_or(0),
+            Instant::now(),
+        );
+        drop(state);
+        let bytes = taken.iter().map(|one| one.bytes).sum();
+        let (commands, waiters) = taken.into_iter().map(|one| (one.command, one.waiter)).unzip();
         // Under the lock, so that a timeout finds each command either in the queue or in a batch.
         let origin = self.replica.register_batch(*number, waiters, queued_for);
         drop(queue);
@@ -447,18 +461,4 @@ async fn wait_until(time: Option<Instant>) {
 /// The size of a value in the log.
 pub(crate) fn encoded_bytes(value: &impl serde::Serialize) -> usize {
     postcard::serialized_size(value).unwrap_or(usize::MAX)
-}
-
-fn drain_batch(pending: &mut Vec<PendingCommand>) -> (Vec<Command>, Vec<PendingCompletion>, usize) {
-    let (mut bytes, mut count) = (0, 0);
-    for one in pending.iter().take(MAX_BATCH_COMMANDS) {
-        if count > 0 && bytes + one.bytes > MAX_BATCH_BYTES {
-            break;
-        }
-        bytes += one.bytes;
-        count += 1;
-    }
-    let batch = pending.drain(..count);
-    let (commands, waiters) = batch.map(|one| (one.command, one.waiter)).unzip();
-    (commands, waiters, bytes)
 }

@@ -25,6 +25,10 @@ use crate::watches::wakeup::PendingWakeups;
 /// The pause after a review of the suspicions is this many times as long as the review.
 const REVIEW_PAUSE_FACTOR: u32 = 9;
 
+/// A sweep ends or hides no further lease once its leases own this many nodes, which take about 300 ms to remove.
+/// The remaining leases are still expired at the next sweep, unless their clients have returned.
+const MAX_NODES_PER_SWEEP: usize = 32_768;
+
 /// What the leader remembers between two sweeps.
 pub(crate) struct LeaseExpiry {
     detector: MassExpiryDetector,
@@ -64,10 +68,15 @@ impl LeaseExpiry {
     }
 
     fn end_expired(&mut self, proposer: &Proposer, term: u64, now: Instant) {
-        let expired = proposer.replica().lease_deadlines.start_expired_revocations(now);
+        let deadlines = &proposer.replica().lease_deadlines;
+        let mut expired = deadlines.start_expired_revocations(now);
         if expired.is_empty() {
             return;
         }
+        let due = fitting_leases(&proposer.replica().state.read(), &expired);
+        expired
+            .drain(due..)
+            .for_each(|lease| deadlines.cancel_revocation(lease));
         let held = self.select_held(proposer, &expired, now);
         if !held.is_empty() {
             tracing::warn!(
@@ -116,18 +125,24 @@ impl LeaseExpiry {
         let (late, clock_ms) = deadlines.late(now);
         let state = proposer.replica().state.read().clone();
         let mut instance_counter = self.loss_windows.instance_counter(&state, &late, clock_ms, wall_time());
+        let mut nodes = 0;
         for (lease, suspicion) in state.suspicions() {
+            if nodes >= MAX_NODES_PER_SWEEP {
+                break;
+            }
             let decision = instance_counter.evaluate(lease);
             let hold = if decision.is_needed { self.hold } else { Duration::ZERO };
             if suspicion.cause == SuspicionCause::MissedHeartbeats
                 && deadlines.start_suspect_revocation(lease, hold, now)
             {
+                nodes += owned_nodes(&state, lease);
                 submit(
                     proposer,
                     CommandAction::Expire { lease, term },
                     RevocationRetry::new(proposer.replica(), lease),
                 );
             } else if !decision.removable.is_empty() {
+                nodes += owned_nodes(&state, lease);
                 let directories = decision.removable;
                 submit(
                     proposer,
@@ -137,6 +152,21 @@ impl LeaseExpiry {
             }
         }
     }
+}
+
+fn owned_nodes(state: &State, lease: LeaseId) -> usize {
+    state.lease(lease).map_or(0, |lease| lease.owned as usize)
+}
+
+/// How many of these leases one sweep may end.
+fn fitting_leases(state: &State, leases: &[LeaseId]) -> usize {
+    let mut nodes = 0;
+    let is_beyond = |lease: &LeaseId| {
+        let was_full = nodes >= MAX_NODES_PER_SWEEP;
+        nodes += owned_nodes(state, *lease);
+        was_full
+    };
+    leases.iter().position(is_beyond).unwrap_or(leases.len())
 }
 
 fn submit(proposer: &Proposer, action: CommandAction, completion: Arc<dyn Completion>) {

@@ -22,7 +22,7 @@ use crate::replica::{Completion, PendingCompletion, fail_completions};
 
 /// Identifies a caller by the address of its completion.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct CallerId(usize);
+pub(super) struct CallerId(usize);
 
 /// Callers with a withdrawn command. A connection can submit further commands before it notices the timeout.
 #[derive(Default)]
@@ -32,7 +32,7 @@ pub(super) struct TimedOutCallers {
 }
 
 impl CallerId {
-    fn of(waiter: &PendingCompletion) -> CallerId {
+    pub(super) fn of(waiter: &PendingCompletion) -> CallerId {
         CallerId(Arc::as_ptr(&waiter.completion).addr())
     }
 }
