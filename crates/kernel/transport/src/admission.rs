@@ -168,7 +168,7 @@ impl Admission {
         }
         Arc::new(Admission {
             limits,
-            scheduler: Arc::default(),
+            scheduler: Arc::new(Scheduler::new(limits.requests_per_address)),
             proxies: TrustedProxies(config.trusted_proxies.clone()),
             ledger: Mutex::default(),
             requests: Mutex::default(),

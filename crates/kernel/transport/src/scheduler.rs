@@ -3,8 +3,9 @@
 //! ```text
 //!  Raft                                      its own thread
 //!  heartbeats, deregistrations, acks         never wait here, and are never shed
-//!  registrations, config reads and writes    never wait here; shed only if they cannot finish in time
-//!  other requests ─────▶ request_queues ─┐
+//!  config reads ───────▶ request_queues ─┐
+//!  writes over gRPC ───▶ request_queues ─┤
+//!  other requests ─────▶ request_queues ─┤
 //!  resubscriptions ────▶ request_queues ─┤
 //!  new connections ────▶ request_queues ─┤
 //!  pushes ─────────────▶ push_lanes ─────┼─▶ one round ─▶ the run queue of the runtime
@@ -13,18 +14,20 @@
 //!
 //! The runtime runs its tasks in order, so whatever enters its run queue delays everything behind it. The scheduler
 //! keeps that queue short. Each round releases a bounded amount of each kind of work, and the next round starts when
-//! the runtime has worked through it. Each kind has a minimum rate, so none starves. Requests bypass the scheduler
-//! while the server is not busy.
+//! the runtime has worked through it. Each kind has a minimum rate, so none starves, and within a kind accounts take turns.
+//! Requests bypass the scheduler while the server is not busy.
 //!
 //! Most clients send their next request only after the response to the previous one, so a delayed response lowers the
 //! load without any error. ZooKeeper requests do not pass the scheduler: they must keep their order, and a connection
 //! stops reading when it has too many of them open.
 
+mod held_back;
 mod load;
 mod minimum_rate;
 mod push_lanes;
 mod request_queues;
-mod running_writes;
+mod round_robin;
+mod turn;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -36,19 +39,20 @@ use orana_member::supervisor::Supervisor;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until, timeout};
 
-use self::load::LoadMonitor;
+use self::held_back::HeldBack;
+use self::load::{LoadMonitor, pass_through_backlog};
 use self::push_lanes::{Pressure, PushLanes, SlotPeriod};
-use self::request_queues::RequestQueues;
-use self::running_writes::RunningWrites;
+use self::request_queues::{Entry, RequestQueues};
+use self::turn::RunningWrites;
 
-pub use request_queues::RequestPriority;
+pub use turn::{RequestPriority, Turn, TurnRequest};
 
 /// How often waiting work is looked at if nothing else wakes the scheduler.
 const RETRY_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A client that is shed, or served late instead, waits at least this long. The Nacos Java client makes four attempts
-/// without any backoff, and this spreads them over its 3 seconds.
-pub const MIN_REJECTION_TIME: Duration = Duration::from_millis(600);
+/// A client that is shed, or served late instead, waits at least this long unless it is expendable. The Nacos Java
+/// client makes four attempts without any backoff, and this spreads them over its 3 seconds.
+const MIN_REJECTION_TIME: Duration = Duration::from_millis(600);
 
 /// The scheduler of one member.
 #[derive(Default)]
@@ -58,7 +62,7 @@ pub struct Scheduler {
     /// Lets a request on a calm server start without a lock. Written only while `requests` is locked.
     has_waiting_requests: AtomicBool,
     pushes: Mutex<PushLanes<PushAction>>,
-    writes: Mutex<RunningWrites>,
+    writes: RunningWrites,
     wakeup: Notify,
     shed_requests: AtomicU64,
 }
@@ -81,45 +85,53 @@ pub struct PushSlot {
     period: SlotPeriod,
 }
 
-/// Counts a write as running until it is dropped.
-pub struct RunningWrite<'s> {
-    scheduler: &'s Scheduler,
-    number: u64,
-}
-
 /// A request cannot be answered before its client gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the server is overloaded and has not started this request; retry in a few seconds")]
 pub struct Overloaded;
 
 impl Scheduler {
+    /// `open_requests` is the limit on the open requests of one address.
+    pub(crate) fn new(open_requests: usize) -> Scheduler {
+        Scheduler {
+            requests: Mutex::new(RequestQueues::new(open_requests)),
+            ..Scheduler::default()
+        }
+    }
+
+    /// Whether requests have to take turns at this moment.
+    pub fn is_busy(&self) -> bool {
+        self.has_waiting_requests.load(Relaxed) || self.load.current().is_busy
+    }
+
     /// Waits until a request may start.
     ///
     /// # Errors
     /// If it has waited too long. The caller serves it anyway if its client would not retry.
-    pub async fn wait_for_turn(&self, priority: RequestPriority) -> Result<(), Overloaded> {
+    pub async fn wait_for_turn(&self, request: TurnRequest) -> Result<Turn, Overloaded> {
+        let priority = request.priority;
+        let is_of_operator = priority == RequestPriority::OperatorQuery;
+        if let Some(account) = request.account.filter(|_| !is_of_operator) {
+            self.load.note_account(account);
+        }
         let load = self.load.current();
-        let has_waiting_pushes = priority == RequestPriority::OperatorQuery && !self.pushes.lock().is_empty();
-        let is_busy = load.is_busy || has_waiting_pushes;
+        let has_waiting_pushes = is_of_operator && !self.pushes.lock().is_empty();
+        let is_busy = priority.must_take_turns(load) || has_waiting_pushes || self.writes.room_for(priority) == 0;
         if !is_busy && !self.has_waiting_requests.load(Relaxed) {
-            return Ok(());
+            return Ok(self.writes.start(priority));
         }
         let now = Instant::now();
-        let entered = self.change_requests(|queues| queues.enter(priority, is_busy, load.delay, now));
-        match entered {
-            Ok(None) => Ok(()),
-            Ok(Some(ticket)) => {
-                self.wakeup.notify_one();
-                // Without a scheduler, the server is stopping.
-                ticket.await.unwrap_or(Ok(()))
-            }
-            Err(Overloaded) => {
-                if priority != RequestPriority::Startup {
-                    sleep_until(now + MIN_REJECTION_TIME).await;
-                }
-                Err(Overloaded)
-            }
+        let turn = match self.change_requests(|queues| queues.enter(&request, is_busy, load.delay, now)) {
+            Entry::Started => Ok(self.writes.start(priority)),
+            // Without a scheduler, the server is stopping.
+            Entry::Waiting(ticket) => ticket.await.unwrap_or_else(|_| Ok(Turn::default())),
+            Entry::Shed => Err(Overloaded),
+        };
+        if turn.is_err() && !request.is_expendable {
+            // Boxed, because the future of every request has room for this one.
+            Box::pin(sleep_until(now + MIN_REJECTION_TIME)).await;
         }
+        turn
     }
 
     /// Whether new connections are waiting for their turn.
@@ -127,25 +139,15 @@ impl Scheduler {
         self.requests.lock().is_waiting(RequestPriority::Connection)
     }
 
-    /// Starts a registration or another write that may be shed.
-    ///
-    /// # Errors
-    /// If the running writes show that it would not finish in time.
-    pub fn start_write(&self) -> Result<RunningWrite<'_>, Overloaded> {
-        let number = self.writes.lock().start(Instant::now())?;
-        Ok(RunningWrite {
-            scheduler: self,
-            number,
-        })
+    /// Counts a request or connection that was rejected with [`Overloaded`].
+    pub fn record_shed(&self) {
+        self.shed_requests.fetch_add(1, Relaxed);
     }
 
-    /// Counts a request or connection that was rejected with [`Overloaded`].
-    pub fn record_shed(&self, priority: RequestPriority) {
-        self.shed_requests.fetch_add(1, Relaxed);
-        // An application whose request is shed may reconnect, or be unable to register.
-        if priority != RequestPriority::OperatorQuery {
-            self.load.note_rejected_client();
-        }
+    /// Counts a connection that was closed because not even the queue had room for it.
+    pub(crate) fn record_refused_connection(&self) {
+        self.record_shed();
+        self.requests.lock().note_held_back(HeldBack::Clients);
     }
 
     /// The number of requests that were shed since the start.
@@ -187,7 +189,10 @@ impl Scheduler {
     pub fn spawn_tasks(self: &Arc<Self>, member: MemberHandle, tasks: &Supervisor) {
         tasks.spawn_critical("scheduler", self.clone().run());
         let scheduler = self.clone();
-        tasks.spawn_critical("load-monitor", async move { scheduler.load.run(&member).await });
+        tasks.spawn_critical("load-monitor", async move {
+            let take_held_back = || scheduler.requests.lock().take_held_back();
+            scheduler.load.run(&member, take_held_back).await;
+        });
     }
 
     /// Releases waiting work. Runs until it is dropped.
@@ -195,7 +200,9 @@ impl Scheduler {
         loop {
             let has_released = self.run_round(Instant::now());
             if has_released {
-                tokio::task::yield_now().await;
+                if pass_through_backlog().await.is_none() {
+                    tokio::task::yield_now().await;
+                }
             } else if self.requests.lock().is_empty() && self.pushes.lock().is_empty() {
                 self.wakeup.notified().await;
             } else {
@@ -207,14 +214,17 @@ impl Scheduler {
     fn change_requests<T>(&self, change: impl FnOnce(&mut RequestQueues) -> T) -> T {
         let mut queues = self.requests.lock();
         let output = change(&mut queues);
-        self.has_waiting_requests.store(!queues.is_empty(), Relaxed);
+        let were_waiting = self.has_waiting_requests.swap(!queues.is_empty(), Relaxed);
+        if !were_waiting && !queues.is_empty() {
+            self.wakeup.notify_one();
+        }
         output
     }
 
     fn run_round(self: &Arc<Self>, now: Instant) -> bool {
         let load = self.load.current();
         let has_waiting_pushes = !self.pushes.lock().is_empty();
-        let requests = self.change_requests(|queues| queues.release(load, has_waiting_pushes, now));
+        let requests = self.change_requests(|queues| queues.release(load, has_waiting_pushes, &self.writes, now));
         let pressure = match requests {
             _ if load.has_backlog => Pressure::Backlog,
             0 => Pressure::None,
@@ -229,12 +239,6 @@ impl Scheduler {
             });
         }
         has_released
-    }
-}
-
-impl Drop for RunningWrite<'_> {
-    fn drop(&mut self) {
-        self.scheduler.writes.lock().finish(self.number);
     }
 }
 

@@ -58,14 +58,12 @@ pub const PROTOCOL: HttpProtocol = HttpProtocol {
     respond_when_down: |_, reason| unavailable(reason),
 };
 
-/// A client keeps its list when a read fails, and repeats a failed registration with its next heartbeat.
+/// A client keeps its list when a read fails. Writes never wait, because a cancellation could overtake a registration.
 fn priority(method: &Method, path: &str) -> Option<RequestPriority> {
     if is_read(method) && path.trim_end_matches('/').ends_with("/apps/delta") {
         Some(RequestPriority::Resubscription)
     } else if is_read(method) {
         Some(RequestPriority::Normal)
-    } else if method == Method::POST && !path.contains("/peerreplication") {
-        Some(RequestPriority::Startup)
     } else {
         None
     }

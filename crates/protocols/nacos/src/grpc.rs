@@ -36,6 +36,7 @@ mod service_topics;
 #[cfg(test)]
 mod tests;
 mod topic_publisher;
+mod write_order;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;

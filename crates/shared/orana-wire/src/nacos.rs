@@ -22,7 +22,9 @@ pub mod server_response;
 mod service_info;
 pub mod setup;
 
-pub use client_request::{ClientMessage, ClientRequest, ClientRequestError, ConfigPublication, ConnectionSetup};
+pub use client_request::{
+    ClientMessage, ClientRequest, ClientRequestError, ConfigPublication, ConnectionSetup, RequestClass, RequestWork,
+};
 pub use config::content_md5;
 pub use form::{FormError, FormFields};
 pub use fuzzy_watch::{FuzzyNotice, FuzzyPattern, FuzzyTarget, FuzzyWatchRequest, MAX_FUZZY_MATCHES};

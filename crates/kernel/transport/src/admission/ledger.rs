@@ -7,7 +7,6 @@ use std::time::Instant;
 
 use super::limits::{AdmissionLimits, ConnectionUse, LimitReached};
 use super::{AddressGroup, Admission, AdmittedClient, ClientRoute, PortKind};
-use crate::scheduler::RequestPriority;
 
 /// Connections by their id, so the oldest comes first.
 type ClientsByAge = BTreeMap<u64, Arc<AdmittedClient>>;
@@ -37,7 +36,7 @@ impl Admission {
         let mut ledger = self.ledger.lock();
         // A client that has just reconnected has not logged in yet. It must not give way to one that would only wait.
         if is_storm && ledger.total >= self.limits.connections {
-            self.scheduler.record_shed(RequestPriority::Connection);
+            self.scheduler.record_refused_connection();
             return None;
         }
         let room = ledger.make_room(&self.limits, group, is_proxy);

@@ -20,7 +20,7 @@ pub(super) struct AdmissionLimits {
     /// Connections beyond the limit: so many that are closing, and on each HTTP port so many that get one response. They come
     /// out of the reserve of files.
     pub(super) spare: usize,
-    requests_per_address: usize,
+    pub(super) requests_per_address: usize,
     pub(super) handshake_timeout: Duration,
     pub(super) login_timeout: Duration,
     /// Replaces the other timeouts for `dubbo://`, whose clients are silent until the server sends a heartbeat.

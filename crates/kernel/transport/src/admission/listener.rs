@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -20,7 +21,7 @@ use super::first_bytes::{DetectedProtocol, SIGNATURE_BYTES};
 use super::ledger::ConnectionSlot;
 use super::route::is_loopback;
 use super::{Admission, AdmittedClient, ClientRoute, PortKind};
-use crate::scheduler::RequestPriority;
+use crate::scheduler::TurnRequest;
 
 /// Delay after a failed `accept`, for example when no file descriptors are left.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -113,11 +114,12 @@ impl ClientListener {
         let serve = Arc::new(serve);
         let mut connections = JoinSet::new();
         let mut failures = LogThrottle::default();
+        let mut has_stopped = pin!(stopped(stopping.clone()));
         loop {
             let accepted = tokio::select! {
                 accepted = self.socket.accept() => accepted,
                 Some(_) = connections.join_next() => continue,
-                () = stopped(stopping.clone()) => return connections,
+                () = &mut has_stopped => return connections,
             };
             let (socket, peer) = match accepted {
                 Ok(accepted) => accepted,
@@ -170,6 +172,10 @@ impl ListeningPort {
         mut slot: ConnectionSlot,
         stopping: watch::Receiver<bool>,
     ) -> Option<(OpenedConnection, ConnectionSlot)> {
+        // Before the first read, because a connection that never gets its turn should cost almost nothing.
+        if self.kind == PortKind::NacosGrpc {
+            supervise(&slot.0, &stopping, self.wait_for_turn()).await?;
+        }
         let route = slot.0.route();
         if route.proxy.is_some()
             && let Some(header) = supervise(&slot.0, &stopping, self.read_proxy_header(&mut socket)).await?
@@ -248,9 +254,9 @@ impl ListeningPort {
     /// wait here, because its session may be about to expire.
     async fn wait_for_turn(&self) -> Result<(), OpeningError> {
         let scheduler = &self.admission.scheduler;
-        let turn = scheduler.wait_for_turn(RequestPriority::Connection).await;
-        turn.map_err(|_| {
-            scheduler.record_shed(RequestPriority::Connection);
+        let turn = scheduler.wait_for_turn(TurnRequest::CONNECTION).await;
+        turn.map(drop).map_err(|_| {
+            scheduler.record_shed();
             OpeningError::Ended
         })
     }
@@ -266,8 +272,7 @@ impl ListeningPort {
                 .check(self.kind, self.tls.is_some())
                 .map_err(OpeningError::Rejected)?;
         }
-        if self.kind == PortKind::NacosGrpc || (self.kind == PortKind::Nacos && spoken == Some(DetectedProtocol::Http2))
-        {
+        if self.kind == PortKind::Nacos && spoken == Some(DetectedProtocol::Http2) {
             self.wait_for_turn().await?;
         }
         // The first entry wins, so clients that support both get HTTP/1.1. gRPC clients support only HTTP/2.

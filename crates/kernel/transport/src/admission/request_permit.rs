@@ -65,6 +65,11 @@ impl AdmittedClient {
         Ok(permit)
     }
 
+    /// The calls and streams of this connection.
+    pub fn open_requests(&self) -> usize {
+        self.open_requests.load(Relaxed)
+    }
+
     fn count_request(&self, group: AddressGroup) -> Result<(), LimitReached> {
         let mut counts = self.admission.requests.lock();
         let of_address = counts.by_address.get(&group).copied().unwrap_or(0);

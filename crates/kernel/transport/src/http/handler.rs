@@ -24,7 +24,7 @@ use super::stream::ReadProgress;
 use super::{HttpConnection, HttpSite, access};
 use crate::ApiError;
 use crate::admission::{AdmittedClient, OpenedConnection, RequestPermit};
-use crate::scheduler::RequestPriority;
+use crate::scheduler::{RequestPriority, TurnRequest};
 
 /// What the requests of one connection share.
 pub(super) struct ConnectionHandler {
@@ -168,10 +168,14 @@ impl ConnectionHandler {
         }
         // The route will reject a caller without a role, so such a caller must not occupy a slot in a queue.
         if let Some(priority) = priority.filter(|_| has_role)
-            && let Err(overloaded) = self.client.scheduler().wait_for_turn(priority).await
+            && let Err(overloaded) = self
+                .client
+                .scheduler()
+                .wait_for_turn(TurnRequest::new(priority, &caller))
+                .await
             && (protocol.retries_shed_requests || priority == RequestPriority::OperatorQuery)
         {
-            self.client.scheduler().record_shed(priority);
+            self.client.scheduler().record_shed();
             return retry_later(StatusCode::SERVICE_UNAVAILABLE, overloaded);
         }
         // A write holds its body until it completes. A read, such as a long poll, releases the body once it is read.

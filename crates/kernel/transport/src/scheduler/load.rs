@@ -1,18 +1,22 @@
 //! Measures how busy the runtime of the clients is, from the length of its run queue and the time that a task waits there.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use orana_core::LogThrottle;
 use orana_member::MemberHandle;
 use orana_member::panic_policy::spawn_blocking;
+use orana_state::AccountId;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until};
+
+use super::held_back::HeldBack;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// Tasks reach the runtime's shared queue in numbers only when the queues of its threads overflow.
 const BACKLOG_TASKS: usize = 64;
-/// Few tasks can be enough to keep the server busy, if they are slow.
+/// A shorter delay is harmless, and taking turns costs each request another wakeup and system call.
 const BUSY_DELAY: Duration = Duration::from_millis(50);
 /// A request passes the run queue several times, so clients with a timeout of 3 seconds begin to give up.
 const OVERLOAD_DELAY: Duration = Duration::from_millis(500);
@@ -31,7 +35,9 @@ pub(super) struct Load {
 #[derive(Default)]
 pub(super) struct LoadMonitor {
     delay_micros: AtomicU64,
-    has_rejected_client: AtomicBool,
+    /// The account of the first request of an application.
+    first_account: OnceLock<AccountId>,
+    serves_several_accounts: AtomicBool,
 }
 
 impl LoadMonitor {
@@ -40,7 +46,7 @@ impl LoadMonitor {
         let delay = Duration::from_micros(self.delay_micros.load(Ordering::Relaxed));
         Load {
             has_backlog,
-            is_busy: has_backlog || delay >= BUSY_DELAY,
+            is_busy: delay >= BUSY_DELAY,
             delay,
         }
     }
@@ -49,12 +55,16 @@ impl LoadMonitor {
         self.delay_micros.store(delay.as_micros() as u64, Ordering::Relaxed);
     }
 
-    /// A connection or request of an application was shed. Shedding keeps the delay low, so this is an overload, too.
-    pub(super) fn note_rejected_client(&self) {
-        self.has_rejected_client.store(true, Ordering::Relaxed);
+    /// Called for each request of an application, so it writes to shared memory only twice in all.
+    pub(super) fn note_account(&self, account: AccountId) {
+        let is_known = self.serves_several_accounts.load(Ordering::Relaxed);
+        if !is_known && *self.first_account.get_or_init(|| account) != account {
+            self.serves_several_accounts.store(true, Ordering::Relaxed);
+        }
     }
 
-    pub(super) async fn run(&self, member: &MemberHandle) {
+    /// Holding clients back keeps the delay low, so it is a sign of overload, too.
+    pub(super) async fn run(&self, member: &MemberHandle, take_held_back: impl Fn() -> HeldBack) {
         let mut previous = Duration::ZERO;
         let mut warnings = LogThrottle::new(Duration::from_secs(30));
         loop {
@@ -62,8 +72,9 @@ impl LoadMonitor {
             // A single late probe shows a pause of the process, which the member handles by itself.
             let delay = latest.min(std::mem::replace(&mut previous, latest));
             self.set_delay(delay);
-            let has_rejected_client = self.has_rejected_client.swap(false, Ordering::Relaxed);
-            if delay < OVERLOAD_DELAY && !has_rejected_client {
+            let serves_several_accounts = self.serves_several_accounts.load(Ordering::Relaxed);
+            let holds_clients_back = take_held_back().is_overload(serves_several_accounts);
+            if delay < OVERLOAD_DELAY && !holds_clients_back {
                 continue;
             }
             let now = std::time::Instant::now();
@@ -88,10 +99,15 @@ async fn probe() -> Duration {
     let due = Instant::now() + PROBE_INTERVAL;
     sleep_until(due).await;
     let late = due.elapsed();
+    late.max(pass_through_backlog().await.unwrap_or_default())
+}
+
+/// If the run queue is long, waits behind all tasks in it, and returns how long that took.
+pub(super) async fn pass_through_backlog() -> Option<Duration> {
     if queued_tasks() < BACKLOG_TASKS {
-        return late;
+        return None;
     }
-    // A timer wakes its task on the queue of one thread. A wakeup from another thread goes through the shared queue.
-    let woken_at = spawn_blocking(Instant::now).await;
-    woken_at.map_or(late, |at| late.max(at.elapsed()))
+    // A timer or a yield puts a task on the queue of one thread. A wakeup from another thread goes through the shared queue.
+    let woken_at = spawn_blocking(Instant::now).await.ok()?;
+    Some(woken_at.elapsed())
 }

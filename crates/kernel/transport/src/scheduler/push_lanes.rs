@@ -6,20 +6,22 @@
 //! A slot is free again when its push is written to its connection. All slots are also freed at the end of each period,
 //! so a subscriber that has stopped reading delays the others for no longer than that.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::PushKey;
 use super::minimum_rate::MinimumRate;
+use super::round_robin::RoundRobin;
 
-/// Sending this many pushes takes a few milliseconds, which is all that they can delay a request.
+/// Bounds the pushes that wait in the queues of their connections.
 const SLOTS: usize = 128;
 /// If no subscriber reads, 6,400 pushes per second still go out.
 const SLOT_PERIOD: Duration = Duration::from_millis(20);
 /// However busy the server is, 500 pushes per second go out.
 const MIN_RATE_INTERVAL: Duration = Duration::from_millis(2);
+/// The pushes of a round. A write passes the run queue several times, and each time waits for at most one such batch.
+const BATCH: usize = 16;
 /// The pushes of a round that has also released requests.
 const SHARED_BATCH: usize = 8;
 
@@ -41,31 +43,6 @@ pub(super) struct PushLanes<P> {
     period: SlotPeriod,
     in_flight: usize,
     rate: MinimumRate,
-}
-
-/// A map whose entries are visited in turn, however they are inserted and removed.
-struct RoundRobin<V> {
-    entries: BTreeMap<u64, V>,
-    next: u64,
-}
-
-impl<V> Default for RoundRobin<V> {
-    fn default() -> Self {
-        RoundRobin {
-            entries: BTreeMap::new(),
-            next: 0,
-        }
-    }
-}
-
-impl<V> RoundRobin<V> {
-    /// The key whose turn it is.
-    fn advance(&mut self) -> Option<u64> {
-        let later = self.entries.range(self.next..).next();
-        let (key, _) = later.or_else(|| self.entries.first_key_value())?;
-        self.next = key.wrapping_add(1);
-        Some(*key)
-    }
 }
 
 impl<P> Default for PushLanes<P> {
@@ -105,7 +82,7 @@ impl<P> PushLanes<P> {
         }
         let guaranteed = self.rate.take(MIN_RATE_INTERVAL, now);
         let wanted = match pressure {
-            Pressure::None => SLOTS,
+            Pressure::None => BATCH,
             Pressure::WaitingRequests => guaranteed + SHARED_BATCH,
             Pressure::Backlog => guaranteed,
         };
@@ -152,21 +129,29 @@ mod tests {
         }
     }
 
+    /// Runs rounds without pressure until the slots are taken.
+    fn release_all(lanes: &mut PushLanes<(u64, u64)>, now: Instant) -> Vec<(u64, u64)> {
+        let rounds = (0..SLOTS).map(|_| lanes.release(Pressure::None, now).0);
+        rounds
+            .inspect(|pushes| assert!(pushes.len() <= BATCH))
+            .flatten()
+            .collect()
+    }
+
     #[test]
     fn a_slot_is_freed_by_its_write_or_by_the_end_of_its_period() {
         let start = Instant::now();
         let mut lanes = PushLanes::default();
         insert(&mut lanes, LARGE, 10_000, start);
 
-        let (first, period) = lanes.release(Pressure::None, start);
-        assert_eq!(first.len(), SLOTS);
-        assert!(lanes.release(Pressure::None, start).0.is_empty());
+        assert_eq!(release_all(&mut lanes, start).len(), SLOTS);
+        let (_, period) = lanes.release(Pressure::None, start);
 
         lanes.free_slot(period);
         assert_eq!(lanes.release(Pressure::None, start).0.len(), 1);
 
         let later = start + SLOT_PERIOD;
-        assert_eq!(lanes.release(Pressure::None, later).0.len(), SLOTS);
+        assert_eq!(release_all(&mut lanes, later).len(), SLOTS);
         lanes.free_slot(period);
         assert!(
             lanes.release(Pressure::None, later).0.is_empty(),
@@ -196,7 +181,7 @@ mod tests {
             let now = start + SLOT_PERIOD * round;
             insert(&mut lanes, LARGE, 1_000, now);
             assert_eq!(lanes.len(), 1_000);
-            reached.extend(lanes.release(Pressure::None, now).0);
+            reached.extend(release_all(&mut lanes, now));
         }
         assert_eq!(reached.len(), 1_000);
     }

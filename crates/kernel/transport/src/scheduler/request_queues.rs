@@ -1,7 +1,7 @@
-//! The requests that wait while the server is busy, with one queue for each priority. A queue is bounded by length and
-//! by age. This file reads no clock.
+//! The requests that wait while the server is busy, with one queue for each priority. Within a queue, each account has
+//! a lane, and the lanes take turns. A lane is bounded by length and by age. This file reads no clock.
 //!
-//! A queue that has fallen behind serves its newest requests first. In order of arrival, every request would start just
+//! A lane that has fallen behind serves its newest requests first. In order of arrival, every request would start just
 //! before its client gives up, and the server would work hard for nobody.
 
 use std::collections::VecDeque;
@@ -10,73 +10,100 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::Overloaded;
+use super::held_back::HeldBack;
 use super::load::Load;
 use super::minimum_rate::MinimumRate;
+use super::round_robin::RoundRobin;
+use super::turn::RunningWrites;
+use super::{Overloaded, RequestPriority, Turn, TurnRequest};
 
-/// For each queue. More requests than this could not start within their time anyway.
+/// For each lane. More requests than this could not start within their time anyway.
 const MAX_WAITING: usize = 20_000;
-/// A queue has fallen behind when its oldest request has waited this long.
+/// With this many expendable requests in a queue, a lane gets no more than its share of them.
+const MAX_EXPENDABLE: usize = 1_024;
+/// The expendable requests of one queue may take one such part of the limit on open requests.
+const PARTS_OF_REQUEST_LIMIT: usize = 10;
+/// A round that starts more requests admits only the minimum of new connections.
+const MAX_REQUESTS_BESIDE_CONNECTIONS: usize = 64;
+/// A lane has fallen behind when its oldest request has waited this long.
 const MAX_ORDERED_WAIT: Duration = Duration::from_millis(500);
-
-/// How urgent a request is, from most to least. Heartbeats and deregistrations have no priority, because they never wait.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequestPriority {
-    /// A registration or a config read. An application may fail to start without the response.
-    Startup,
-    /// Any other request of an application.
-    Normal,
-    /// A subscription that a client repeats after it has reconnected. It still has its previous list.
-    Resubscription,
-    /// A new gRPC connection. It brings many requests, so those that are already waiting come first. Shedding
-    /// them later would cost almost as much as serving them.
-    Connection,
-    /// A console page, or a list of the operator API.
-    OperatorQuery,
-}
+/// How often all lanes are searched for late requests.
+const SWEEP_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How the requests of one priority are released.
 struct Policy {
     /// The age at which a request is shed. Nacos clients wait 3 seconds, and need time for another attempt.
     max_age: Duration,
-    /// The number of requests in a round without a backlog.
+    /// The number of requests in a round, unless they yield to more urgent work. Each round also reads every connection, and
+    /// with smaller batches an overloaded server would do little else.
     batch: usize,
     /// One request is released per interval, whatever the load.
     interval: Duration,
 }
 
-type Ticket = oneshot::Receiver<Result<(), Overloaded>>;
+type Ticket = oneshot::Receiver<Result<Turn, Overloaded>>;
 
-#[derive(Default)]
-pub(super) struct RequestQueues([RequestQueue; RequestPriority::ALL.len()]);
+/// What becomes of a request that arrives.
+pub(super) enum Entry {
+    Started,
+    Waiting(Ticket),
+    Shed,
+}
+
+pub(super) struct RequestQueues {
+    queues: [RequestQueue; RequestPriority::ALL.len()],
+    expendable_places: usize,
+    held_back: HeldBack,
+    swept_at: Option<Instant>,
+}
 
 #[derive(Default)]
 struct RequestQueue {
-    waiting: VecDeque<WaitingRequest>,
+    /// No lane is empty.
+    lanes: RoundRobin<Lane>,
+    /// The sum over the lanes.
+    expendable: usize,
     rate: MinimumRate,
 }
 
+/// The waiting requests of one account, the oldest first.
+#[derive(Default)]
+struct Lane {
+    requests: VecDeque<WaitingRequest>,
+    expendable: usize,
+}
+
 struct WaitingRequest {
+    is_expendable: bool,
     arrived_at: Instant,
     deadline: Instant,
-    turn: oneshot::Sender<Result<(), Overloaded>>,
+    if_held_back: HeldBack,
+    turn: oneshot::Sender<Result<Turn, Overloaded>>,
 }
 
 impl RequestPriority {
-    const ALL: [RequestPriority; 5] = [
+    const ALL: [RequestPriority; 6] = [
         RequestPriority::Startup,
+        RequestPriority::Write,
         RequestPriority::Normal,
         RequestPriority::Resubscription,
         RequestPriority::Connection,
         RequestPriority::OperatorQuery,
     ];
 
+    /// Whether a request waits although no other does. Work that can wait makes way as soon as the run queue is long.
+    pub(super) fn must_take_turns(self, load: Load) -> bool {
+        load.is_busy || (load.has_backlog && self >= RequestPriority::Connection)
+    }
+
     fn policy(self) -> Policy {
         let (max_age_ms, batch, per_second) = match self {
-            RequestPriority::Startup => (2_500, MAX_WAITING, 1),
-            RequestPriority::Normal => (2_000, 64, 1_000),
-            RequestPriority::Resubscription => (1_500, 16, 250),
-            RequestPriority::Connection => (2_000, 4, 200),
+            RequestPriority::Startup => (2_500, 512, 1_000),
+            RequestPriority::Write => (2_500, 1_024, 1_000),
+            RequestPriority::Normal => (2_000, 512, 1_000),
+            RequestPriority::Resubscription => (1_500, 256, 250),
+            // A client whose connection is closed comes back sooner, so it waits almost as long as it is willing to.
+            RequestPriority::Connection => (2_700, 32, 200),
             RequestPriority::OperatorQuery => (5_000, 8, 4),
         };
         Policy {
@@ -96,180 +123,165 @@ impl RequestPriority {
     }
 }
 
+impl Default for RequestQueues {
+    fn default() -> RequestQueues {
+        RequestQueues::new(usize::MAX)
+    }
+}
+
 impl RequestQueues {
-    /// Returns `None` if the request may start at once. `delay` is the time that tasks wait in the run queue.
-    pub(super) fn enter(
-        &mut self,
-        priority: RequestPriority,
-        is_busy: bool,
-        delay: Duration,
-        now: Instant,
-    ) -> Result<Option<Ticket>, Overloaded> {
-        let remaining = priority.remaining_time(delay).ok_or(Overloaded)?;
-        let is_first = self.0[..=priority as usize]
-            .iter()
-            .all(|queue| queue.waiting.is_empty());
-        if priority == RequestPriority::Startup || (is_first && !is_busy) {
-            return Ok(None);
+    /// `open_requests` is the limit on the open requests of one address. The queues stay well below it, because at that
+    /// limit even a health check is rejected.
+    pub(super) fn new(open_requests: usize) -> RequestQueues {
+        RequestQueues {
+            queues: Default::default(),
+            expendable_places: MAX_EXPENDABLE.min(open_requests / PARTS_OF_REQUEST_LIMIT),
+            held_back: HeldBack::Nobody,
+            swept_at: None,
         }
-        let queue = &mut self.0[priority as usize];
-        if queue.waiting.len() >= MAX_WAITING {
-            return Err(Overloaded);
+    }
+
+    /// `delay` is the time that tasks wait in the run queue.
+    pub(super) fn enter(&mut self, request: &TurnRequest, is_busy: bool, delay: Duration, now: Instant) -> Entry {
+        let priority = request.priority as usize;
+        // Writes also wait for the disk or for quorum, which is no reason for reads to wait.
+        let is_ahead = |other: usize| other == priority || other != RequestPriority::Write as usize;
+        if !is_busy && (0..=priority).all(|other| self.queues[other].is_empty() || !is_ahead(other)) {
+            return Entry::Started;
         }
-        if queue.waiting.is_empty() {
-            queue.rate.restart(now);
-        }
+        let queue = &mut self.queues[priority];
+        let account = request.account.map_or(0, u64::from);
+        let has_place = queue.has_place(account, request.is_expendable, self.expendable_places);
+        let Some(remaining) = request.priority.remaining_time(delay).filter(|_| has_place) else {
+            self.note_held_back(request.if_held_back());
+            return Entry::Shed;
+        };
         let (turn, ticket) = oneshot::channel();
-        queue.waiting.push_back(WaitingRequest {
+        let waiting = WaitingRequest {
+            is_expendable: request.is_expendable,
             arrived_at: now,
             deadline: now + remaining,
+            if_held_back: request.if_held_back(),
             turn,
-        });
-        Ok(Some(ticket))
+        };
+        queue.push(account, waiting);
+        Entry::Waiting(ticket)
     }
 
     /// Starts the requests of one round, and sheds those that are too old. Returns how many it has started.
-    pub(super) fn release(&mut self, load: Load, has_waiting_pushes: bool, now: Instant) -> usize {
+    pub(super) fn release(
+        &mut self,
+        load: Load,
+        has_waiting_pushes: bool,
+        writes: &RunningWrites,
+        now: Instant,
+    ) -> usize {
+        if self.swept_at.is_none_or(|at| now >= at + SWEEP_INTERVAL) {
+            self.swept_at = Some(now);
+            let held_back = self.queues.each_mut().map(|queue| queue.sweep(now));
+            held_back.into_iter().for_each(|held| self.note_held_back(held));
+        }
         let mut released = 0;
-        for (priority, queue) in RequestPriority::ALL.into_iter().zip(&mut self.0) {
-            while let Some(late) = queue.waiting.pop_front_if(|request| request.deadline <= now) {
-                // Its client may have gone.
-                let _ = late.turn.send(Err(Overloaded));
-            }
+        for (priority, queue) in RequestPriority::ALL.into_iter().zip(&mut self.queues) {
             let must_yield = match priority {
-                RequestPriority::OperatorQuery => load.is_busy || has_waiting_pushes || released > 0,
-                RequestPriority::Connection => load.has_backlog || released > 0,
-                _ => load.has_backlog,
+                RequestPriority::Connection => load.has_backlog || released > MAX_REQUESTS_BESIDE_CONNECTIONS,
+                RequestPriority::OperatorQuery => priority.must_take_turns(load) || has_waiting_pushes || released > 0,
+                _ => false,
             };
             let policy = priority.policy();
             let turns = queue.rate.take(policy.interval, now) + if must_yield { 0 } else { policy.batch };
-            let turns = turns.min(queue.waiting.len());
-            let oldest = queue.waiting.front();
-            let is_behind = oldest.is_some_and(|oldest| now >= oldest.arrived_at + MAX_ORDERED_WAIT);
-            let first = if is_behind { queue.waiting.len() - turns } else { 0 };
-            for request in queue.waiting.drain(first..first + turns) {
-                let _ = request.turn.send(Ok(()));
+            for request in std::iter::from_fn(|| queue.pop(now)).take(turns.min(writes.room_for(priority))) {
+                // Its client may have gone.
+                let _ = request.turn.send(Ok(writes.start(priority)));
+                released += 1;
             }
-            if queue.waiting.is_empty() {
-                queue.waiting.shrink_to_fit();
-            }
-            released += turns;
         }
         released
     }
 
+    pub(super) fn note_held_back(&mut self, held_back: HeldBack) {
+        self.held_back = self.held_back.and(held_back);
+    }
+
+    /// Whose requests were held back since the last call.
+    pub(super) fn take_held_back(&mut self) -> HeldBack {
+        std::mem::take(&mut self.held_back)
+    }
+
     pub(super) fn is_waiting(&self, priority: RequestPriority) -> bool {
-        !self.0[priority as usize].waiting.is_empty()
+        !self.queues[priority as usize].is_empty()
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.iter().all(|queue| queue.waiting.is_empty())
+        self.queues.iter().all(RequestQueue::is_empty)
+    }
+}
+
+impl RequestQueue {
+    fn is_empty(&self) -> bool {
+        self.lanes.entries.is_empty()
+    }
+
+    fn has_place(&self, account: u64, is_expendable: bool, expendable_places: usize) -> bool {
+        let Some(lane) = self.lanes.entries.get(&account) else {
+            return true;
+        };
+        let is_crowded = self.expendable >= expendable_places;
+        let has_its_share = lane.expendable * self.lanes.entries.len() >= expendable_places;
+        lane.requests.len() < MAX_WAITING && !(is_expendable && is_crowded && has_its_share)
+    }
+
+    fn push(&mut self, account: u64, request: WaitingRequest) {
+        if self.is_empty() {
+            self.rate.restart(request.arrived_at);
+        }
+        let lane = self.lanes.entries.entry(account).or_default();
+        lane.expendable += usize::from(request.is_expendable);
+        self.expendable += usize::from(request.is_expendable);
+        lane.requests.push_back(request);
+    }
+
+    fn pop(&mut self, now: Instant) -> Option<WaitingRequest> {
+        let account = self.lanes.advance()?;
+        let lane = self.lanes.entries.get_mut(&account)?;
+        let request = if lane.requests.front()?.is_held_back(now) {
+            lane.requests.pop_back()?
+        } else {
+            lane.requests.pop_front()?
+        };
+        lane.expendable -= usize::from(request.is_expendable);
+        self.expendable -= usize::from(request.is_expendable);
+        if lane.requests.is_empty() {
+            self.lanes.entries.remove(&account);
+        }
+        Some(request)
+    }
+
+    /// Sheds the requests that are too old. Returns whose requests those were, or have waited for long.
+    fn sweep(&mut self, now: Instant) -> HeldBack {
+        let mut held_back = HeldBack::Nobody;
+        self.lanes.entries.retain(|_, lane| {
+            while let Some(late) = lane.requests.pop_front_if(|request| request.deadline <= now) {
+                lane.expendable -= usize::from(late.is_expendable);
+                self.expendable -= usize::from(late.is_expendable);
+                held_back = held_back.and(late.if_held_back);
+                // Its client may have gone.
+                let _ = late.turn.send(Err(Overloaded));
+            }
+            if let Some(oldest) = lane.requests.front().filter(|oldest| oldest.is_held_back(now)) {
+                held_back = held_back.and(oldest.if_held_back);
+            }
+            !lane.requests.is_empty()
+        });
+        held_back
+    }
+}
+
+impl WaitingRequest {
+    fn is_held_back(&self, now: Instant) -> bool {
+        now >= self.arrived_at + MAX_ORDERED_WAIT
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use RequestPriority::{Connection, Normal, OperatorQuery, Resubscription, Startup};
-
-    use super::*;
-
-    const BACKLOG: Load = Load {
-        has_backlog: true,
-        is_busy: true,
-        delay: Duration::ZERO,
-    };
-
-    fn enqueue(queues: &mut RequestQueues, priority: RequestPriority, count: usize, now: Instant) -> Vec<Ticket> {
-        let enter = |_| queues.enter(priority, true, Duration::ZERO, now).unwrap().unwrap();
-        (0..count).map(enter).collect()
-    }
-
-    /// The numbers of requests that were started and shed since the last call.
-    fn outcomes(tickets: &mut [Ticket]) -> (usize, usize) {
-        let decided = Vec::from_iter(tickets.iter_mut().filter_map(|ticket| ticket.try_recv().ok()));
-        let started = decided.iter().filter(|turn| turn.is_ok()).count();
-        (started, decided.len() - started)
-    }
-
-    #[test]
-    fn as_the_delay_grows_operator_queries_are_shed_first_and_registrations_last() {
-        for (delay_ms, expected) in [
-            (900, &[][..]),
-            (1_100, &[OperatorQuery]),
-            (1_600, &[Resubscription, OperatorQuery]),
-            (2_100, &[Normal, Resubscription, Connection, OperatorQuery]),
-            (2_600, &RequestPriority::ALL),
-        ] {
-            let delay = Duration::from_millis(delay_ms);
-            let is_shed = |priority: &RequestPriority| {
-                let entered = RequestQueues::default().enter(*priority, true, delay, Instant::now());
-                entered.is_err()
-            };
-            assert_eq!(
-                Vec::from_iter(RequestPriority::ALL.into_iter().filter(is_shed)),
-                expected
-            );
-        }
-    }
-
-    #[test]
-    fn a_request_waits_only_on_a_busy_server_or_behind_an_equal_or_more_urgent_one() {
-        let now = Instant::now();
-        let mut queues = RequestQueues::default();
-        let _waiting = enqueue(&mut queues, Resubscription, 1, now);
-        for (priority, is_busy, waits) in [
-            (Normal, false, false),
-            (Resubscription, false, true),
-            (OperatorQuery, false, true),
-            (Normal, true, true),
-            (Startup, true, false),
-        ] {
-            let ticket = queues.enter(priority, is_busy, Duration::ZERO, now).unwrap();
-            assert_eq!(ticket.is_some(), waits, "{priority:?}");
-        }
-    }
-
-    #[test]
-    fn under_a_lasting_backlog_each_priority_gets_its_minimum_rate_and_the_rest_is_shed_in_time() {
-        let start = Instant::now();
-        let mut queues = RequestQueues::default();
-        let mut tickets = [Normal, Resubscription, OperatorQuery].map(|each| enqueue(&mut queues, each, 10_000, start));
-
-        for round in 1..=100 {
-            queues.release(BACKLOG, true, start + Duration::from_millis(10 * round));
-        }
-        let after_a_second = tickets.each_mut().map(|tickets| outcomes(tickets));
-        assert_eq!(after_a_second, [(1_000, 0), (250, 0), (4, 0)]);
-
-        queues.release(BACKLOG, true, start + Duration::from_secs(5));
-        let later = tickets.each_mut().map(|tickets| outcomes(tickets));
-        assert_eq!(later, [(0, 9_000), (0, 9_750), (0, 9_996)]);
-        assert!(queues.is_empty());
-    }
-
-    #[test]
-    fn a_queue_that_has_fallen_behind_serves_its_newest_requests_first() {
-        for (waited, expected) in [(MAX_ORDERED_WAIT / 2, [true, false]), (MAX_ORDERED_WAIT, [false, true])] {
-            let start = Instant::now();
-            let mut queues = RequestQueues::default();
-            let mut older = enqueue(&mut queues, Normal, 1_000, start);
-            let mut newer = enqueue(&mut queues, Normal, 1_000, start + waited);
-
-            queues.release(BACKLOG, false, start + waited);
-
-            assert_eq!(
-                [&mut older, &mut newer].map(|tickets| outcomes(tickets).0 > 0),
-                expected
-            );
-        }
-    }
-
-    #[test]
-    fn operator_queries_wait_for_pushes() {
-        let now = Instant::now();
-        let mut queues = RequestQueues::default();
-        let _waiting = enqueue(&mut queues, OperatorQuery, 3, now);
-        assert_eq!(queues.release(Load::default(), true, now), 0);
-        assert_eq!(queues.release(Load::default(), false, now), 3);
-    }
-}
+mod tests;

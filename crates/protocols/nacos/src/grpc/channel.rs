@@ -9,7 +9,7 @@ use orana_core::{BoxFuture, GrpcStatus, MessageStream, RpcError};
 use orana_member::panic_policy::Mutex;
 use orana_rpc::triple::{DirectCall, in_own_task};
 use orana_transport::admission::{AdmittedClient, GrpcHandler, OpenedConnection, RequestPermit};
-use orana_wire::nacos::Payload;
+use orana_wire::nacos::{Payload, RequestClass, RequestWork};
 
 use super::client_connection::ClientConnection;
 use super::client_stream::ClientStream;
@@ -116,11 +116,9 @@ impl ClientChannel {
 /// Whether a request would delay the others of its connection. A write never leaves the connection's task, because a
 /// later write could then overtake it.
 fn is_slow_read(kind: &str, bytes: usize) -> bool {
-    match kind {
-        "NamingFuzzyWatchRequest" | "ConfigFuzzyWatchRequest" | "ServiceListRequest" => true,
-        "ConfigBatchListenRequest" | "ConfigQueryRequest" | "ServiceQueryRequest" | "SubscribeServiceRequest" => {
-            bytes > MAX_CHEAP_BYTES
-        }
-        _ => false,
-    }
+    RequestClass::named(kind).is_some_and(|class| match class.work {
+        RequestWork::Lookup => bytes > MAX_CHEAP_BYTES,
+        RequestWork::Search => true,
+        RequestWork::Write => false,
+    })
 }

@@ -27,6 +27,7 @@ use super::connection_lease::{ConnectionLease, LeaseError};
 use super::fuzzy_watch::FuzzyWatch;
 use super::push_queue::{Push, PushQueue};
 use super::service_topics::{TopicId, TopicSubscription};
+use super::write_order::WriteOrder;
 use crate::config::audit_skipped_key;
 
 /// Time without a message after which the client is asked for a sign of life.
@@ -93,6 +94,7 @@ pub(super) struct ClientConnection {
     /// Set if the client has repeated a registration of its previous connection.
     has_reconnected: AtomicBool,
     pub(super) lease: ConnectionLease,
+    pub(super) writes: WriteOrder,
     liveness: Mutex<Liveness>,
     /// The client registers its instances on another connection, which replaces them.
     keeps_instances: AtomicBool,
@@ -161,6 +163,7 @@ impl ClientConnection {
             services: Mutex::default(),
             fuzzy_watches: Mutex::default(),
             lease: ConnectionLease::new(member.clone()),
+            writes: WriteOrder::default(),
             has_reconnected: AtomicBool::new(false),
             scheduler: adapter.scheduler.clone(),
             member,

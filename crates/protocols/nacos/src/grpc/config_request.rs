@@ -113,7 +113,7 @@ fn read_release(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -
         Ok(config) => config,
         Err(error) => return failure(context.response_kind, &error).into(),
     };
-    let release = find_release(&config, &context.client, tag.trim());
+    let release = find_release(&config, &context.config_client(), tag.trim());
     let content = release.map(|release| EncodedContent::of(&context.adapter.catalog, &config, release));
     if let Some(subscription) = context.connection.configs.lock().get_mut(key) {
         subscription.note_md5(content.as_ref().map_or("", EncodedContent::md5));
@@ -161,7 +161,8 @@ async fn remove(context: &RequestContext<'_>, key: &NacosConfigKey, tag: String)
 /// The client hears of each change from now on. The response has the keys whose text it does not have yet.
 async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>) -> Payload {
     let connection = context.connection;
-    connection.config_tag.lock().clone_from(&context.client.tag);
+    let client = context.config_client();
+    connection.config_tag.lock().clone_from(&client.tag);
     let mut changed = Vec::new();
     for ConfigListenContext { key, md5 } in contexts {
         let Some(id) = listened_config(&context.caller, &key) else {
@@ -175,7 +176,7 @@ async fn listen(context: &RequestContext<'_>, contexts: Vec<ConfigListenContext>
     }
     let differs = |key: &NacosConfigKey| {
         let configs = connection.configs.lock();
-        configs.get(key).is_some_and(|one| !one.is_current(&context.client))
+        configs.get(key).is_some_and(|one| !one.is_current(&client))
     };
     changed.retain(differs);
     // The client may have a newer version than this member.

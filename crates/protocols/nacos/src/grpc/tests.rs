@@ -1,6 +1,8 @@
 //! Tests the protocol adapter on a real member, without sockets.
 
+mod overload;
 mod pushes;
+mod write_order;
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -477,7 +479,7 @@ async fn every_kind_of_request_needs_a_user() {
     let source = include_str!("../../../../shared/orana-wire/src/nacos/client_request.rs");
     let kinds: Vec<_> = source
         .lines()
-        .filter_map(|line| Some(line.strip_prefix("    (\"")?.split_once('"')?.0))
+        .filter_map(|line| Some(line.trim_start().strip_prefix("name: \"")?.split_once('"')?.0))
         .collect();
     assert!(kinds.len() >= 10, "{kinds:?}");
     // The token is {"alg":"none"}.{"sub":"root"}.

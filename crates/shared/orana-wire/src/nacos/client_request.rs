@@ -89,6 +89,28 @@ pub enum ClientRequest {
     FuzzyWatch(FuzzyWatchRequest),
 }
 
+/// What the class of a request tells before its body is read.
+pub struct RequestClass {
+    name: &'static str,
+    /// The class of the response. A refusal must have it too: on an `ErrorResponse`, the Java client throws in
+    /// `RpcClient.request`, before the code that logs in again, and then reconnects.
+    pub response: &'static str,
+    /// What the request makes a server do.
+    pub work: RequestWork,
+    convert: fn(RequestBody) -> Result<ClientRequest, ClientRequestError>,
+}
+
+/// The kinds of work that requests cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RequestWork {
+    /// Reads or subscribes to what the request names.
+    Lookup,
+    /// Reads the names of all services or configs.
+    Search,
+    /// Changes an instance or a config.
+    Write,
+}
+
 /// A configuration to publish.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ConfigPublication {
@@ -212,104 +234,143 @@ impl ClientRequest {
     /// # Errors
     /// The type is unknown, or the body is not JSON or lacks a required part.
     pub fn read(payload: &Payload) -> Result<ClientRequest, ClientRequestError> {
-        let kind = payload.kind();
-        let request = match kind {
+        let class = match payload.kind() {
             "ServerCheckRequest" => return Ok(ClientRequest::ServerCheck),
             "HealthCheckRequest" => return Ok(ClientRequest::HealthCheck),
-            _ => KINDS.iter().find(|(known, _)| *known == kind),
+            kind => RequestClass::named(kind).ok_or_else(|| ClientRequestError::UnknownKind(truncate(kind, 64)))?,
         };
-        let (_, convert) = request.ok_or_else(|| ClientRequestError::UnknownKind(truncate(kind, 64)))?;
-        let body: RequestBody = read_body(payload).map_err(ClientRequestError::Invalid)?;
-        convert(body)
-    }
-
-    /// The class of the response to a request of the class `kind`. A refusal must have it too: on an `ErrorResponse`, the
-    /// Java client throws in `RpcClient.request`, before the code that logs in again, and then reconnects.
-    pub fn response_kind(kind: &str) -> &'static str {
-        match kind {
-            "ConfigQueryRequest" => "ConfigQueryResponse",
-            "ConfigPublishRequest" => "ConfigPublishResponse",
-            "ConfigRemoveRequest" => "ConfigRemoveResponse",
-            "ConfigBatchListenRequest" => "ConfigChangeBatchListenResponse",
-            "InstanceRequest" | "PersistentInstanceRequest" => "InstanceResponse",
-            "BatchInstanceRequest" => "BatchInstanceResponse",
-            "ServiceQueryRequest" => "QueryServiceResponse",
-            "SubscribeServiceRequest" => "SubscribeServiceResponse",
-            "ServiceListRequest" => "ServiceListResponse",
-            "NamingFuzzyWatchRequest" => "NamingFuzzyWatchResponse",
-            "ConfigFuzzyWatchRequest" => "ConfigFuzzyWatchResponse",
-            _ => "ErrorResponse",
-        }
+        (class.convert)(read_body(payload).map_err(ClientRequestError::Invalid)?)
     }
 }
 
-type Convert = fn(RequestBody) -> Result<ClientRequest, ClientRequestError>;
+impl RequestClass {
+    /// The class with the name [`Payload::kind`]. `None` for an unknown one, and for the checks of server and connection.
+    pub fn named(kind: &str) -> Option<&'static RequestClass> {
+        CLASSES.iter().find(|class| class.name == kind)
+    }
+}
 
-const KINDS: [(&str, Convert); 12] = [
-    ("ConfigQueryRequest", |body| {
-        let (key, tag) = body.config();
-        Ok(ClientRequest::QueryConfig { key, tag })
-    }),
-    ("ConfigPublishRequest", |mut body| {
-        Ok(ClientRequest::PublishConfig(Box::new(ConfigPublication {
-            content: std::mem::take(&mut body.content),
-            replaced_md5: Some(std::mem::take(&mut body.cas_md5)).filter(|md5| !md5.trim().is_empty()),
-            attributes: std::mem::take(&mut body.addition_map),
-            key: body.config().0,
-        })))
-    }),
-    ("ConfigRemoveRequest", |body| {
-        let (key, tag) = body.config();
-        Ok(ClientRequest::RemoveConfig { key, tag })
-    }),
-    ("ConfigBatchListenRequest", |body| {
-        Ok(ClientRequest::ListenToConfigs {
-            listen: body.listen.unwrap_or(true),
-            contexts: body.config_listen_contexts,
-        })
-    }),
-    ("InstanceRequest", |body| body.change_instance(false)),
-    ("PersistentInstanceRequest", |body| body.change_instance(true)),
-    ("BatchInstanceRequest", |mut body| {
-        if body.operation != "batchRegisterInstance" {
-            return Err(body.unknown_operation());
-        }
-        // A batch replaces the previous one, so skipping an invalid instance would silently deregister it.
-        let instances: Option<_> = body.instances.drain(..).collect();
-        Ok(ClientRequest::ChangeInstances {
-            operation: RegisterOp::BatchRegisterInstance,
-            instances: instances.ok_or_else(missing_address)?,
-            is_persistent: false,
-            service: body.service(),
-        })
-    }),
-    ("ServiceQueryRequest", |mut body| {
-        Ok(ClientRequest::QueryService {
-            clusters: std::mem::take(&mut body.cluster),
-            healthy_only: body.healthy_only,
-            service: body.service(),
-        })
-    }),
-    ("SubscribeServiceRequest", |mut body| {
-        Ok(ClientRequest::SubscribeService {
-            clusters: std::mem::take(&mut body.clusters),
-            subscribe: body.subscribe,
-            service: body.service(),
-        })
-    }),
-    ("ServiceListRequest", |body| {
-        Ok(ClientRequest::ListServices {
-            page: body.page_no,
-            size: body.page_size,
-            service: body.service(),
-        })
-    }),
-    ("NamingFuzzyWatchRequest", |body| {
-        Ok(body.fuzzy_watch(FuzzyTarget::Services))
-    }),
-    ("ConfigFuzzyWatchRequest", |body| {
-        Ok(body.fuzzy_watch(FuzzyTarget::Configs))
-    }),
+static CLASSES: [RequestClass; 12] = [
+    RequestClass {
+        name: "ConfigQueryRequest",
+        response: "ConfigQueryResponse",
+        work: RequestWork::Lookup,
+        convert: |body| {
+            let (key, tag) = body.config();
+            Ok(ClientRequest::QueryConfig { key, tag })
+        },
+    },
+    RequestClass {
+        name: "ConfigPublishRequest",
+        response: "ConfigPublishResponse",
+        work: RequestWork::Write,
+        convert: |mut body| {
+            Ok(ClientRequest::PublishConfig(Box::new(ConfigPublication {
+                content: std::mem::take(&mut body.content),
+                replaced_md5: Some(std::mem::take(&mut body.cas_md5)).filter(|md5| !md5.trim().is_empty()),
+                attributes: std::mem::take(&mut body.addition_map),
+                key: body.config().0,
+            })))
+        },
+    },
+    RequestClass {
+        name: "ConfigRemoveRequest",
+        response: "ConfigRemoveResponse",
+        work: RequestWork::Write,
+        convert: |body| {
+            let (key, tag) = body.config();
+            Ok(ClientRequest::RemoveConfig { key, tag })
+        },
+    },
+    RequestClass {
+        name: "ConfigBatchListenRequest",
+        response: "ConfigChangeBatchListenResponse",
+        work: RequestWork::Lookup,
+        convert: |body| {
+            Ok(ClientRequest::ListenToConfigs {
+                listen: body.listen.unwrap_or(true),
+                contexts: body.config_listen_contexts,
+            })
+        },
+    },
+    RequestClass {
+        name: "InstanceRequest",
+        response: "InstanceResponse",
+        work: RequestWork::Write,
+        convert: |body| body.change_instance(false),
+    },
+    RequestClass {
+        name: "PersistentInstanceRequest",
+        response: "InstanceResponse",
+        work: RequestWork::Write,
+        convert: |body| body.change_instance(true),
+    },
+    RequestClass {
+        name: "BatchInstanceRequest",
+        response: "BatchInstanceResponse",
+        work: RequestWork::Write,
+        convert: |mut body| {
+            if body.operation != "batchRegisterInstance" {
+                return Err(body.unknown_operation());
+            }
+            // A batch replaces the previous one, so skipping an invalid instance would silently deregister it.
+            let instances: Option<_> = body.instances.drain(..).collect();
+            Ok(ClientRequest::ChangeInstances {
+                operation: RegisterOp::BatchRegisterInstance,
+                instances: instances.ok_or_else(missing_address)?,
+                is_persistent: false,
+                service: body.service(),
+            })
+        },
+    },
+    RequestClass {
+        name: "ServiceQueryRequest",
+        response: "QueryServiceResponse",
+        work: RequestWork::Lookup,
+        convert: |mut body| {
+            Ok(ClientRequest::QueryService {
+                clusters: std::mem::take(&mut body.cluster),
+                healthy_only: body.healthy_only,
+                service: body.service(),
+            })
+        },
+    },
+    RequestClass {
+        name: "SubscribeServiceRequest",
+        response: "SubscribeServiceResponse",
+        work: RequestWork::Lookup,
+        convert: |mut body| {
+            Ok(ClientRequest::SubscribeService {
+                clusters: std::mem::take(&mut body.clusters),
+                subscribe: body.subscribe,
+                service: body.service(),
+            })
+        },
+    },
+    RequestClass {
+        name: "ServiceListRequest",
+        response: "ServiceListResponse",
+        work: RequestWork::Search,
+        convert: |body| {
+            Ok(ClientRequest::ListServices {
+                page: body.page_no,
+                size: body.page_size,
+                service: body.service(),
+            })
+        },
+    },
+    RequestClass {
+        name: "NamingFuzzyWatchRequest",
+        response: "NamingFuzzyWatchResponse",
+        work: RequestWork::Search,
+        convert: |body| Ok(body.fuzzy_watch(FuzzyTarget::Services)),
+    },
+    RequestClass {
+        name: "ConfigFuzzyWatchRequest",
+        response: "ConfigFuzzyWatchResponse",
+        work: RequestWork::Search,
+        convert: |body| Ok(body.fuzzy_watch(FuzzyTarget::Configs)),
+    },
 ];
 
 fn missing_address() -> ClientRequestError {
