@@ -65,14 +65,21 @@ pub(super) fn require_emulator(platform: Platform) -> Result<()> {
 pub(super) fn build(platform: Platform) -> Result<BuiltBinary> {
     let triple = platform.triple();
     add_target(&triple)?;
-    let path = paths::built(&triple).join("release/orana");
-    let arguments = ["--release", "--locked", "--package", "orana-cli", "--bin", "orana"];
+    let path = paths::built(&triple).join("optimized/orana");
+    let arguments = [
+        "--profile=optimized",
+        "--locked",
+        "--package",
+        "orana-cli",
+        "--bin",
+        "orana",
+    ];
     if platform.is_linux() {
         let target = format!("{triple}.{}", glibc::OLDEST);
         let mut zigbuild = zigbuild()?;
         zigbuild.arg("zigbuild").args(arguments).args(["--target", &target]);
         // By default, cargo asks the linker to drop debug information, and zig then drops the symbol table as well.
-        run(zigbuild.args(["--config", "profile.release.package.orana-cli.strip=false"]))?;
+        run(zigbuild.args(["--config", "profile.optimized.package.orana-cli.strip=false"]))?;
         glibc::check(&path)?;
         require_symbol_table(&path)?;
     } else {
