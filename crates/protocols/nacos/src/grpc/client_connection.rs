@@ -93,6 +93,8 @@ pub(super) struct ClientConnection {
     has_closed_stream: AtomicBool,
     /// Set if the client has repeated a registration of its previous connection.
     has_reconnected: AtomicBool,
+    /// Set once an ephemeral registration has had its turn, even if it was then refused.
+    has_started_registration: AtomicBool,
     pub(super) lease: ConnectionLease,
     pub(super) writes: WriteOrder,
     liveness: Mutex<Liveness>,
@@ -165,6 +167,7 @@ impl ClientConnection {
             lease: ConnectionLease::new(member.clone()),
             writes: WriteOrder::default(),
             has_reconnected: AtomicBool::new(false),
+            has_started_registration: AtomicBool::new(false),
             scheduler: adapter.scheduler.clone(),
             member,
             liveness: Mutex::new(Liveness {
@@ -217,6 +220,14 @@ impl ClientConnection {
     /// it again only on a new connection, so [`ClientConnection::supervise`] asks it to reconnect.
     pub(super) fn note_lost_request(&self) {
         self.lost_request_at.lock().get_or_insert_with(Instant::now);
+    }
+
+    pub(super) fn note_started_registration(&self) {
+        self.has_started_registration.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_started_registration(&self) -> bool {
+        self.has_started_registration.load(Ordering::Relaxed)
     }
 
     pub(super) fn note_reconnect(&self) {

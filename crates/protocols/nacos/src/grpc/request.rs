@@ -15,7 +15,7 @@ use orana_wire::nacos::naming::RegisterOp;
 use orana_wire::nacos::server_response::{NoFields, encode_failure, encode_success};
 use orana_wire::nacos::{ClientRequest, ClientRequestError, Payload, RequestClass, RequestWork};
 use serde::Serialize;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::channel::ClientChannel;
 use super::client_connection::ClientConnection;
@@ -36,8 +36,9 @@ pub(super) const FAILURE: i64 = 500;
 /// More subscriptions than one connection may have, or more requests than the server can answer.
 pub(super) const OVER_LIMIT: i64 = 503;
 
-/// How long the Java client waits for a response.
-const CLIENT_TIMEOUT: Duration = Duration::from_secs(3);
+/// A write waits no longer than this for earlier writes and for its turn, which bounds how late it can take effect. It is also
+/// how long the Java client waits for a response.
+const MAX_WRITE_WAIT: Duration = Duration::from_secs(3);
 /// The stream, one request, and one that has timed out. The SDKs wait for each response before they send their next request.
 const USUAL_OPEN_REQUESTS: usize = 3;
 
@@ -140,7 +141,7 @@ impl<'r> ClientCall<'r> {
     }
 
     async fn write(&self, request: ClientRequest) -> Response {
-        let arrived_at = Instant::now();
+        let start_deadline = Instant::now() + MAX_WRITE_WAIT;
         let is_urgent = priority(&request, false).is_none();
         // The handler rejects a write without a valid subject, so its order does not matter.
         let subject = written_subject(&request).unwrap_or_default();
@@ -151,7 +152,9 @@ impl<'r> ClientCall<'r> {
             scheduler.record_shed();
             return shed(Overloaded);
         }
-        let _first = place.wait_until_first().await;
+        let Ok(_first) = timeout_at(start_deadline, place.wait_until_first()).await else {
+            return self.refuse_late_write(&request);
+        };
         let caller = match self.log_in(Role::Client, "write").await {
             Ok(caller) => caller,
             Err(denial) => return refuse(self.connection, &request, self.class.response, &denial).into(),
@@ -160,26 +163,20 @@ impl<'r> ClientCall<'r> {
             biased;
             turn = self.wait_for_turn(&request, &caller) => turn,
             () = place.hurried() => Ok(Turn::default()),
+            () = sleep_until(start_deadline) => Ok(Turn::default()),
         };
         let _turn = match turn {
             Ok(turn) => turn,
             Err(overloaded) => return shed(overloaded),
         };
-        if !is_urgent && self.is_abandoned(arrived_at) {
-            return error_response(
-                FAILURE,
-                "the write has waited too long and was not started; send it again",
-            );
+        if !is_urgent && self.is_abandoned(start_deadline) {
+            return self.refuse_late_write(&request);
+        }
+        if is_leased(&request) {
+            self.connection.note_started_registration();
         }
         let member = &self.channel.adapter.member;
-        let is_leased = matches!(
-            request,
-            ClientRequest::ChangeInstances {
-                is_persistent: false,
-                ..
-            }
-        );
-        let needs_quorum = !(is_leased && member.minorities_may_register());
+        let needs_quorum = !(is_leased(&request) && member.minorities_may_register());
         let response = dispatch(&self.context(caller), request).await;
         if needs_quorum && member.has_lost_quorum() {
             self.connection.tracked.note_rejected_write();
@@ -226,8 +223,7 @@ impl<'r> ClientCall<'r> {
             return Ok(Turn::default());
         };
         // Only the result of the first registration shows whether the client has reconnected.
-        let is_first_registration =
-            matches!(request, ClientRequest::ChangeInstances { .. }) && connection.lease().is_none();
+        let is_first_registration = is_leased(request) && !connection.has_started_registration();
         let scheduler = &self.channel.adapter.scheduler;
         let turn = scheduler.wait_for_turn(TurnRequest {
             is_recovery: is_resubscribing || is_first_registration,
@@ -242,9 +238,19 @@ impl<'r> ClientCall<'r> {
 
     /// Whether the client has stopped waiting for a write that has not started. It may have sent a later one on another
     /// connection, which this one must not overwrite.
-    fn is_abandoned(&self, arrived_at: Instant) -> bool {
-        let has_timed_out = self.connection.retries_failed_requests() && arrived_at.elapsed() >= CLIENT_TIMEOUT;
+    fn is_abandoned(&self, start_deadline: Instant) -> bool {
+        let has_timed_out = self.connection.retries_failed_requests() && Instant::now() >= start_deadline;
         has_timed_out || self.channel.connection.lock().is_none()
+    }
+
+    fn refuse_late_write(&self, request: &ClientRequest) -> Response {
+        if is_leased(request) && !self.connection.retries_failed_requests() {
+            self.connection.note_lost_request();
+        }
+        error_response(
+            FAILURE,
+            "the write has waited too long and was not started; send it again",
+        )
     }
 
     /// See [`TurnRequest::is_expendable`].
@@ -305,6 +311,17 @@ async fn dispatch(context: &RequestContext<'_>, request: ClientRequest) -> Respo
         Ok(response) => response,
         Err(request) => naming_request::respond(context, *request).await,
     }
+}
+
+/// Whether the request changes instances that live as long as their connection.
+fn is_leased(request: &ClientRequest) -> bool {
+    matches!(
+        request,
+        ClientRequest::ChangeInstances {
+            is_persistent: false,
+            ..
+        }
+    )
 }
 
 /// `None` for a request that never waits.

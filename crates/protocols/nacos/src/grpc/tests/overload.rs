@@ -79,11 +79,18 @@ async fn a_dead_instance_expires_while_one_noisy_client_is_held_back() {
     let tasks = Supervisor::default();
     let adapter = monitored_adapter(dir.path(), &tasks).await;
     let noisy = TestClient::connect(&adapter, 1).await;
-    noisy.register(1).await;
+    // A client whose registrations are refused never gets a lease, and must not pass for one that is returning.
+    let nameless = NacosServiceKey {
+        service_name: String::new(),
+        ..service()
+    };
+    let instance = Instance::new("10.0.0.1", 1, BTreeMap::new());
+    let refused = InstanceRequest::new(nameless, RegisterOp::RegisterInstance, instance);
+    assert!(noisy.call(refused).await.is_err());
     register_without_connection(&adapter, 8080).await;
     let _turns = take_all_write_turns(&adapter);
 
-    let expiry = async { while register_in_vain(&noisy, 2).await != [1] {} };
+    let expiry = async { while !register_in_vain(&noisy, 2).await.is_empty() {} };
 
     timeout(Duration::from_secs(60), expiry)
         .await

@@ -1,8 +1,10 @@
 //! Tests that the writes of one connection take effect in the order of their arrival.
 
 use futures_util::future::join_all;
+use orana_wire::nacos::ClientRequest;
 
 use super::*;
+use crate::grpc::write_order::written_subject;
 
 fn change(service_name: &str, operation: RegisterOp, port: u16) -> InstanceRequest {
     let service = NacosServiceKey {
@@ -92,4 +94,27 @@ async fn a_write_that_still_waits_when_its_client_reconnects_does_not_overwrite_
 
     assert_eq!(waiting.await.kind(), "ErrorResponse");
     assert_eq!(adapter.catalog.revision(), revision);
+}
+
+#[tokio::test]
+async fn a_write_behind_a_stuck_one_is_refused_instead_of_starting_late() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let go = TestClient::connect_with(&adapter, 1, AcceptedEncoding::Identity, "Nacos-Go-Client:v2.3.2").await;
+    go.register(1).await;
+    let changes = [(RegisterOp::RegisterInstance, 2), (RegisterOp::DeregisterInstance, 1)];
+    let writes = changes.map(|(operation, port)| change("shop", operation, port));
+    let payload = encode_request(&writes[0], HashMap::new()).expect("JSON");
+    let subject = written_subject(&ClientRequest::read(&payload).expect("a request")).expect("a subject");
+    let connection = go.channel.connection.lock().clone().expect("a connection");
+    let stuck = connection.writes.enter(subject, false);
+    let _first = stuck.wait_until_first().await;
+
+    let sent = join_all(writes.map(|write| go.call(write)));
+    let responses = timeout(Duration::from_secs(60), sent).await.expect("the wait ends");
+
+    for response in responses {
+        assert!(matches!(response, Err(ResponseError::Rejected { code: 500, .. })));
+    }
+    assert_eq!(go.ports().await, [1]);
 }
