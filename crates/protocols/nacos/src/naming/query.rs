@@ -9,6 +9,7 @@ use orana_core::Timestamp;
 use orana_member::{ClientShare, wall_time};
 
 use super::service_list::{self, ServiceList};
+use super::shared_builds::BuildLane;
 use super::{EncodedList, InstanceFilter, NameStyle, NamingError, NamingService};
 
 /// Limits the retries for a list that keeps changing. Its next push corrects the order anyway.
@@ -71,8 +72,12 @@ impl NamingService {
             };
             query.build()
         };
+        let lane = BuildLane {
+            directory: service.directory().clone(),
+            selects_clusters: !filter.clusters.is_empty(),
+        };
         // Boxed, so that the future of the usual case stays small.
-        let built = Box::pin(self.large_lists.get(service.directory(), query.format(), build)).await;
+        let built = Box::pin(self.large_lists.get(lane, query.format(), build)).await;
         built.map_err(CatalogError::from)?
     }
 

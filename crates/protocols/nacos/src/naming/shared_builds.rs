@@ -11,18 +11,25 @@ use orana_access::{FairQueue, JobError};
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_state::ServiceDirectory;
 
-/// Services take turns, and each has one build at a time, so a client gains nothing by inventing filters.
 const MAX_RUNNING_BUILDS: usize = 4;
 
 /// Locked during a build.
 type LatestBuild<T> = tokio::sync::Mutex<Option<Build<T>>>;
-/// A directory, and the format of its list.
-type ListKey = (ServiceDirectory, String);
+/// A lane, and the format of a list.
+type ListKey = (BuildLane, String);
+
+/// Lanes take turns, and each has one build at a time. A client that invents filters therefore delays neither other services nor
+/// the complete list, which most subscribers get.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct BuildLane {
+    pub(super) directory: ServiceDirectory,
+    pub(super) selects_clusters: bool,
+}
 
 pub(super) struct SharedBuilds<T> {
     /// An entry lives while a reader waits for it or its build runs.
     latest: Mutex<HashMap<ListKey, Weak<LatestBuild<T>>>>,
-    turns: FairQueue<ServiceDirectory>,
+    turns: FairQueue<BuildLane>,
     /// Orders the arrivals of readers and the starts of builds.
     clock: AtomicU64,
 }
@@ -43,26 +50,22 @@ impl<T> Default for SharedBuilds<T> {
 }
 
 impl<T: Clone + Send + 'static> SharedBuilds<T> {
-    /// The result of `build`, or of another reader's build for the same directory and format.
+    /// The result of `build`, or of another reader's build for the same lane and format.
     ///
     /// # Errors
     /// If the build panics, or the server stops.
     pub(super) async fn get(
         &self,
-        directory: &ServiceDirectory,
+        lane: BuildLane,
         format: String,
         build: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, JobError> {
         let arrived = self.tick();
-        let mut latest = self.entry((directory.clone(), format)).lock_owned().await;
+        let mut latest = self.entry((lane.clone(), format)).lock_owned().await;
         if let Some(build) = latest.as_ref().filter(|build| build.started > arrived) {
             return Ok(build.list.clone());
         }
-        let turn = self
-            .turns
-            .acquire(directory.clone())
-            .await
-            .map_err(|_| JobError::Aborted)?;
+        let turn = self.turns.acquire(lane).await.map_err(|_| JobError::Aborted)?;
         let started = self.tick();
         // The build owns the lock, so it serves the other readers even if this one leaves.
         let built = spawn_blocking(move || {
@@ -95,20 +98,44 @@ impl<T: Clone + Send + 'static> SharedBuilds<T> {
 mod tests {
     use std::pin::pin;
     use std::sync::mpsc;
+    use std::time::Duration;
 
     use futures_util::FutureExt;
     use futures_util::future::try_join_all;
+    use tokio::time::timeout;
 
     use super::*;
+
+    fn lane(selects_clusters: bool) -> BuildLane {
+        BuildLane {
+            directory: ServiceDirectory::public("/services/shop"),
+            selects_clusters,
+        }
+    }
+
+    #[tokio::test]
+    async fn the_complete_list_does_not_wait_for_filtered_ones() {
+        let builds = SharedBuilds::default();
+        let (finish, finished) = mpsc::channel();
+        let mut filtered = pin!(builds.get(lane(true), "a".to_owned(), move || finished.recv().map_or(0, |()| 1)));
+        assert!(filtered.as_mut().now_or_never().is_none());
+
+        let complete = timeout(Duration::from_secs(60), builds.get(lane(false), "all".to_owned(), || 2)).await;
+
+        finish.send(()).unwrap();
+        assert_eq!(complete, Ok(Ok(2)));
+        assert_eq!(filtered.await, Ok(1));
+    }
 
     #[tokio::test]
     async fn readers_that_arrive_during_a_build_share_the_next_one() {
         let builds = SharedBuilds::default();
-        let directory = ServiceDirectory::public("/services/shop");
         let (finish, finished) = mpsc::channel();
-        let mut first = pin!(builds.get(&directory, "json".to_owned(), move || finished.recv().map_or(0, |()| 1)));
+        let mut first = pin!(builds.get(lane(false), "json".to_owned(), move || {
+            finished.recv().map_or(0, |()| 1)
+        }));
         assert!(first.as_mut().now_or_never().is_none());
-        let later = (2..10).map(|version| builds.get(&directory, "json".to_owned(), move || version));
+        let later = (2..10).map(|version| builds.get(lane(false), "json".to_owned(), move || version));
         let mut later = pin!(try_join_all(later));
         assert!(later.as_mut().now_or_never().is_none());
 
@@ -116,6 +143,6 @@ mod tests {
 
         assert_eq!(first.await, Ok(1));
         assert_eq!(later.await, Ok(vec![2; 8]));
-        assert_eq!(builds.get(&directory, "json".to_owned(), || 10).await, Ok(10));
+        assert_eq!(builds.get(lane(false), "json".to_owned(), || 10).await, Ok(10));
     }
 }
