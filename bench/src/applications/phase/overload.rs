@@ -188,7 +188,7 @@ impl OpenLoop {
             sleep(BATCH_INTERVAL).await;
             let due = (started_at.elapsed().as_secs_f64() * rate) as usize;
             for _ in spawned..due {
-                tokio::spawn(Arc::clone(self).send());
+                tokio::spawn(Arc::clone(self).send(started_at + duration));
             }
             spawned = due;
         }
@@ -217,8 +217,12 @@ impl OpenLoop {
         slowest
     }
 
-    /// Ends within the request timeout.
-    async fn send(self: Arc<Self>) {
+    /// Ends within the request timeout. A request that the load generator has not started by `step_end` is dropped, so
+    /// that its backlog does not add to the rate of the next step.
+    async fn send(self: Arc<Self>, step_end: Instant) {
+        if Instant::now() >= step_end {
+            return;
+        }
         let number = self.next_number.fetch_add(1, Ordering::Relaxed);
         let kind = REQUEST_MIX[number % REQUEST_MIX.len()];
         self.step.lock().sent += 1;
