@@ -7,6 +7,7 @@ use orana_access::Caller;
 use orana_catalog::{CatalogError, Listing, ListingSubscription, ServiceId};
 use orana_core::Timestamp;
 use orana_member::{ClientShare, wall_time};
+use orana_state::AccountId;
 
 use super::service_list::{self, ServiceList};
 use super::shared_builds::BuildLane;
@@ -74,7 +75,7 @@ impl NamingService {
         };
         let lane = BuildLane {
             directory: service.directory().clone(),
-            selects_clusters: !filter.clusters.is_empty(),
+            filtering_account: (!filter.clusters.is_empty()).then(|| AccountId::new(caller.name())),
         };
         // Boxed, so that the future of the usual case stays small.
         let built = Box::pin(self.large_lists.get(lane, query.format(), build)).await;

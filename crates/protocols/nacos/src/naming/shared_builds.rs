@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 
 use orana_access::{FairQueue, JobError};
 use orana_member::panic_policy::{Mutex, spawn_blocking};
-use orana_state::ServiceDirectory;
+use orana_state::{AccountId, ServiceDirectory};
 
 const MAX_RUNNING_BUILDS: usize = 4;
 
@@ -18,12 +18,13 @@ type LatestBuild<T> = tokio::sync::Mutex<Option<Build<T>>>;
 /// A lane, and the format of a list.
 type ListKey = (BuildLane, String);
 
-/// Lanes take turns, and each has one build at a time. A client that invents filters therefore delays neither other services nor
-/// the complete list, which most subscribers get.
+/// Lanes take turns, and each has one build at a time. A client that invents filters therefore delays only the filtered lists
+/// that its own account wants of that service.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct BuildLane {
     pub(super) directory: ServiceDirectory,
-    pub(super) selects_clusters: bool,
+    /// The account that selects clusters. `None` for the complete list, which all accounts share.
+    pub(super) filtering_account: Option<AccountId>,
 }
 
 pub(super) struct SharedBuilds<T> {
@@ -106,24 +107,27 @@ mod tests {
 
     use super::*;
 
-    fn lane(selects_clusters: bool) -> BuildLane {
+    fn lane(filtering_account: Option<&str>) -> BuildLane {
         BuildLane {
             directory: ServiceDirectory::public("/services/shop"),
-            selects_clusters,
+            filtering_account: filtering_account.map(AccountId::new),
         }
     }
 
     #[tokio::test]
-    async fn the_complete_list_does_not_wait_for_filtered_ones() {
+    async fn no_other_list_waits_for_the_filters_of_one_account() {
         let builds = SharedBuilds::default();
         let (finish, finished) = mpsc::channel();
-        let mut filtered = pin!(builds.get(lane(true), "a".to_owned(), move || finished.recv().map_or(0, |()| 1)));
+        let mut filtered = pin!(builds.get(lane(Some("noisy")), "a".to_owned(), move || {
+            finished.recv().map_or(0, |()| 1)
+        }));
         assert!(filtered.as_mut().now_or_never().is_none());
 
-        let complete = timeout(Duration::from_secs(60), builds.get(lane(false), "all".to_owned(), || 2)).await;
+        let others = [None, Some("quiet")].map(|account| builds.get(lane(account), "a".to_owned(), || 2));
+        let others = timeout(Duration::from_secs(60), try_join_all(others)).await;
 
         finish.send(()).unwrap();
-        assert_eq!(complete, Ok(Ok(2)));
+        assert_eq!(others, Ok(Ok(vec![2, 2])));
         assert_eq!(filtered.await, Ok(1));
     }
 
@@ -131,11 +135,11 @@ mod tests {
     async fn readers_that_arrive_during_a_build_share_the_next_one() {
         let builds = SharedBuilds::default();
         let (finish, finished) = mpsc::channel();
-        let mut first = pin!(builds.get(lane(false), "json".to_owned(), move || {
+        let mut first = pin!(builds.get(lane(None), "json".to_owned(), move || {
             finished.recv().map_or(0, |()| 1)
         }));
         assert!(first.as_mut().now_or_never().is_none());
-        let later = (2..10).map(|version| builds.get(lane(false), "json".to_owned(), move || version));
+        let later = (2..10).map(|version| builds.get(lane(None), "json".to_owned(), move || version));
         let mut later = pin!(try_join_all(later));
         assert!(later.as_mut().now_or_never().is_none());
 
@@ -143,6 +147,6 @@ mod tests {
 
         assert_eq!(first.await, Ok(1));
         assert_eq!(later.await, Ok(vec![2; 8]));
-        assert_eq!(builds.get(lane(false), "json".to_owned(), || 10).await, Ok(10));
+        assert_eq!(builds.get(lane(None), "json".to_owned(), || 10).await, Ok(10));
     }
 }
