@@ -34,11 +34,11 @@ const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::EagerGate, 6),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 235),
-    (Bug::DeposedRevocation, 579),
-    (Bug::UnfencedLock, 99),
+    (Bug::DeposedRevocation, 611),
+    (Bug::UnfencedLock, 347),
     (Bug::RevivedSession, 23),
     (Bug::ResentTimedOutWrite, 7),
-    (Bug::AcceptedDelayedWrite, 71),
+    (Bug::AcceptedDelayedWrite, 79),
 ];
 const MAX_ATTEMPTS: usize = 200;
 
