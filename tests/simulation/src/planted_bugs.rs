@@ -15,7 +15,7 @@ use crate::search::{Report, in_parallel};
 /// one and prints it; put that one here to keep the check fast.
 const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::BlindMerge, 710_017),
-    (Bug::LingeringConnection, 2_433_425),
+    (Bug::LingeringConnection, 3_576_680),
     (Bug::MistakenReconnect, 11_657),
     (Bug::DroppedOverlay, 5322),
     (Bug::UnfilteredView, 20),
