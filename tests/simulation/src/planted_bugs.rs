@@ -15,8 +15,8 @@ use crate::search::{Report, in_parallel};
 /// one and prints it; put that one here to keep the check fast.
 const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::BlindMerge, 710_017),
-    (Bug::LingeringConnection, 3_576_680),
-    (Bug::MistakenReconnect, 11_657),
+    (Bug::LingeringConnection, 3_695_612),
+    (Bug::MistakenReconnect, 11_937),
     (Bug::DroppedOverlay, 5322),
     (Bug::UnfilteredView, 20),
     (Bug::HastyDrain, 49),
@@ -25,7 +25,7 @@ const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::WithheldEmptyRepeat, 1_798_998_749_234),
     (Bug::AbandonedRegistration, 421_472),
     (Bug::StaleSiteCopy, 49),
-    (Bug::UnwrittenConfig, 656),
+    (Bug::UnwrittenConfig, 1906),
     (Bug::ErasedDescription, 21),
     (Bug::OutdatedConfigRead, 184),
     (Bug::SplitVirtualAddress, 48),
