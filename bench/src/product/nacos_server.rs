@@ -75,7 +75,9 @@ impl NacosServer {
                 if *product == NacosProduct::Rnacos && process.log()?.contains("panicked at") {
                     break;
                 }
-                if is_ready {
+                // The Java server listens for gRPC early, but refuses clients until it has started.
+                let is_java = matches!(product, NacosProduct::Java(_));
+                if is_ready && (!is_java || process.log()?.contains("started successfully")) {
                     return Ok(NacosServer { address, process });
                 }
                 process.check_starting()?;
