@@ -136,8 +136,7 @@ impl LocalMember {
         if overlay.is_none() {
             // If random numbers are unavailable, the time still distinguishes two forks.
             let random = getrandom::u64().unwrap_or_else(|_| wall_time().as_millis().unsigned_abs());
-            // A fork releases the instances that a readiness gate holds. Otherwise, it starts out equal to its base.
-            let differs_from_base = !base.holds().is_empty();
+            let differs_from_base = base.differs_from_fork();
             *overlay = Some(Overlay::new(base, State::new_fork_zxid(random), wall_time()));
             registry.has_overlay.store(true, Ordering::Release);
             if differs_from_base {

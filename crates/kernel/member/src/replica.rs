@@ -545,10 +545,10 @@ fn can_take_long(state: &State, action: &CommandAction) -> bool {
         CommandAction::Multi(ops) => ops.len(),
         // A drain searches directories for its instances.
         CommandAction::Audited(change) if change.records.iter().any(is_drain) => usize::MAX,
-        CommandAction::Audited(change) => change.writes.len(),
+        CommandAction::Audited(change) => change.writes.len() + change.records.len(),
         CommandAction::WriteSiteCopies(write) => write.copies.len() + write.removed.len(),
         // A setting searches its directory for the instance.
-        CommandAction::SetInstance(_) => usize::MAX,
+        CommandAction::SetInstance(_) | CommandAction::BindPods(_) => usize::MAX,
         _ => 1,
     };
     nodes > MAX_NODES_OF_SHORT_COMMAND

@@ -215,6 +215,8 @@ pub enum CommandAction {
     /// Sets the size of the state, in bytes, from which growth is [charged](crate::State::charged_bytes) to accounts. It
     /// takes no zxid.
     SetPressureThreshold(u64),
+    /// Brings the instances of a directory up to date with the records of their [pods](crate::pod).
+    BindPods(ServiceDirectory),
 }
 
 /// A write operation on the tree.

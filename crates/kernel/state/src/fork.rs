@@ -26,7 +26,7 @@ impl State {
     }
 
     /// A copy whose next command follows `last`: a [`State::new_fork_zxid`], or the last zxid of the previous fork.
-    /// The readiness gate holds no instance in it.
+    /// Neither the readiness gate nor an unready pod holds an instance in it.
     #[must_use]
     pub fn fork(&self, last: Zxid) -> State {
         let mut fork = self.clone();
@@ -36,13 +36,19 @@ impl State {
         });
         fork.zxid = last.max(self.zxid);
         fork.term = 0;
-        if !fork.holds().is_empty() {
+        if fork.differs_from_fork() {
             let mut changes = Vec::new();
             fork.advance_zxid();
             fork.release_all(&mut changes);
+            fork.release_unready_pods(&mut changes);
             fork.derive_events(&mut changes, 0);
         }
         fork
+    }
+
+    /// Whether a new [fork](State::fork) may list instances that this state does not.
+    pub fn differs_from_fork(&self) -> bool {
+        !self.holds().is_empty() || !self.directories_with_pod_outages().is_empty()
     }
 
     /// Whether this is a fork.

@@ -192,7 +192,7 @@ impl State {
         AccountId::of_sender(command).or_else(|| self.lease(self.affected_lease(command)?)?.account)
     }
 
-    fn affected_lease(&self, command: &Command) -> Option<LeaseId> {
+    pub(crate) fn affected_lease(&self, command: &Command) -> Option<LeaseId> {
         match &command.action {
             CommandAction::Revoke(lease)
             | CommandAction::Expire { lease, .. }

@@ -33,7 +33,7 @@ pub use fork::is_provisional_revision;
 pub use growth_ledger::AccountId;
 pub use id::{LeaseId, Zxid};
 pub use leases::heartbeat_status::HeartbeatStatus;
-pub use leases::lease::Lease;
+pub use leases::lease::{Lease, LeaseOrigin};
 pub use leases::members::MemberBatch;
 pub use leases::{heartbeat_status, lease};
 pub use outcome::{AppliedEntry, CommandEffect, CommandOutcome, RejectionReason};
@@ -53,7 +53,7 @@ pub use registry::registration::{
     ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationOwner, RegistrationRef,
 };
 pub use registry::suspect::{ProviderEntry, ServiceDirectory, Suspicion, SuspicionCause};
-pub use registry::{drain, gate, process, registration, setting, site, status};
+pub use registry::{drain, gate, pod, process, registration, setting, site, status};
 pub use snapshot::SnapshotError;
 pub use state::State;
 pub use tree::acl::{AclEntry, ClientIdentities, ClientIdentity, Permission, SharedAcl};

@@ -7,7 +7,7 @@
 use crate::command::{Command, CommandAction};
 
 /// The format in which a new cluster starts. Every member that can join a cluster supports it.
-pub const BASE: u32 = 12;
+pub const BASE: u32 = 13;
 /// The newest format that this version supports.
 pub const LATEST: u32 = BASE;
 
@@ -47,6 +47,7 @@ impl Command {
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::NoteDeregistration(_)
             | CommandAction::Checkpoint
+            | CommandAction::BindPods(_)
             | CommandAction::SetPressureThreshold(_) => BASE,
         }
     }

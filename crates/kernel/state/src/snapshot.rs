@@ -27,7 +27,7 @@ mod record;
 use record::{HeaderRecord, SnapshotRecord};
 
 /// The only snapshot format that this version reads and writes.
-const FORMAT: u32 = 12;
+const FORMAT: u32 = 13;
 
 /// The first bytes of a snapshot. The format version follows (4 bytes, little-endian).
 const MAGIC: [u8; 8] = *b"OranaSt\n";

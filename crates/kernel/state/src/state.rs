@@ -171,6 +171,11 @@ impl State {
         self.decisions.clear();
         let start = changes.len();
         let account = self.payer(command);
+        // The command may end its lease.
+        let affected = self
+            .has_pods()
+            .then(|| self.lease(self.affected_lease(command)?)?.origin);
+        let mut origin = affected.flatten();
         let pending_charge = self.prepare_charge(command);
         let result = match command.issuer {
             // The lease may have ended after this command was proposed.
@@ -183,16 +188,20 @@ impl State {
         if let Ok(effect) = &result {
             self.end_releases_of_deleted_configs(changes, start);
             self.audit_command(command, &changes[start..]);
+            origin = self.note_origin(command, effect, &changes[start..]).or(origin);
             if !observers.is_empty() {
-                self.report_instances(command, account, effect, &changes[start..], observers);
+                self.report_instances(command, account, origin, effect, &changes[start..], observers);
             }
         }
         // Update the derived facts. Each step changes only its own facts and touches the affected entries.
         if self.system_root != NodeSlot::NONE {
             self.follow_znodes(changes, start);
             self.follow_settings(changes, start);
-            self.follow_processes(command, changes, start);
-            self.follow_gates(command, changes, start);
+            self.follow_processes(command, origin, changes, start, observers);
+            if result.is_ok() {
+                self.follow_pods(command, changes, start, observers);
+            }
+            self.follow_minimums(command, changes, start);
             let with_copies = self.touched_copy_directories(command, &result, &changes[start..]);
             self.follow_site_copies(&with_copies, changes, observers);
             self.follow_kinds(changes, start);
@@ -271,7 +280,10 @@ impl State {
             CommandAction::ReportDisconnection => self.report_disconnection(command.issuer),
             CommandAction::Hide { lease, directories } => self.hide(*lease, directories, changes),
             CommandAction::SetPressureThreshold(bytes) => Ok(self.set_pressure_threshold(*bytes)),
-            CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint => Ok(CommandEffect::Logged),
+            // `follow_pods` does the work of `BindPods`.
+            CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint | CommandAction::BindPods(_) => {
+                Ok(CommandEffect::Logged)
+            }
         }
     }
 
@@ -290,6 +302,7 @@ impl State {
             owned_nodes: OwnerList::NONE,
             is_orphaned: false,
             account: None,
+            origin: None,
         };
         self.leases.insert(id, lease);
         CommandEffect::Granted(id)

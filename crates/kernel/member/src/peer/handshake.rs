@@ -9,7 +9,7 @@ use crate::obsolete_format::EXPORT_AND_IMPORT;
 
 /// Version of the peer protocol. Members of different versions reject each other, so changing it rules out a rolling
 /// upgrade. Keep the layouts of [`PeerHello`] and [`HandshakeRejection::Protocol`], so that both sides can report why.
-pub const PROTOCOL_VERSION: u16 = 14;
+pub const PROTOCOL_VERSION: u16 = 15;
 
 /// Identifies a member. Random, on its disk, and never used twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

@@ -35,7 +35,7 @@ use crate::store::StoreError;
 
 const FIRST_LINE: &str = "Orana backup";
 /// Increment this when older versions cannot read the new format. They ignore lines that they do not know.
-const FORMAT: u32 = 8;
+const FORMAT: u32 = 9;
 
 /// A copy of the state at one moment. It shares memory with the state of the member, and later writes do not
 /// change it.

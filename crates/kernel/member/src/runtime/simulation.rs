@@ -64,6 +64,8 @@ pub enum Bug {
     BlindRollout,
     /// The readiness gate takes every response of a readiness endpoint for a pass.
     EagerGate,
+    /// A new pod replaces the record of its predecessor at the address before that pod's instances are hidden.
+    ForgottenPod,
 }
 
 /// What the server asks of the simulator. Each method refers to the simulated host that is running.

@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::error::{ErrorContext, StoreError};
 
 /// The only directory format that this version reads and writes.
-pub(super) const FORMAT: u32 = 9;
+pub(super) const FORMAT: u32 = 10;
 const FIRST_LINE: &str = "Orana data directory";
 
 /// Identifies one data directory.

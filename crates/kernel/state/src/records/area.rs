@@ -125,6 +125,12 @@ areas! {
     ProbePolicies = "probe-policies",
     /// When a rollout last chose canaries, by namespace.
     CanaryChoices = "canary-choices",
+    /// Kubernetes pods, by IP address.
+    Pods = "pods",
+    /// The first instance that each pod has registered, by IP address. The state machine writes them.
+    PodRegistrants = "pod-registrants",
+    /// Failing requests to the API server of Kubernetes, by their purpose.
+    PodWatch = "pod-watch",
 }
 
 /// Which memory limit applies to a record write.
@@ -198,6 +204,8 @@ impl Area {
             | Area::WebhookProgress
             | Area::WebhookDeliveries
             | Area::HttpAddresses => AreaGrowth::Global(GrowthKind::Control),
+            // An outdated pod would keep a ready instance out of the lists.
+            Area::Pods | Area::PodRegistrants | Area::PodWatch => AreaGrowth::Global(GrowthKind::Control),
             // The state machine appends these entries itself, and the audit log has its own size limits.
             Area::AuditChanges
             | Area::AuditClientWrites

@@ -28,6 +28,8 @@ pub(crate) use follow::peer_group;
 
 /// In place of a directory: the policy of all services in the namespace.
 pub const WHOLE_NAMESPACE: &str = "*";
+/// The default of [`GatePolicy::min_serving_percent`]. It also applies to the unready pods of a service without a gate.
+pub const DEFAULT_MIN_SERVING_PERCENT: u8 = 25;
 
 /// The policy of a service or a namespace. The state machine reads it, so changing it needs a new log format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,7 +90,7 @@ pub fn policy_keys(directory: &ServiceDirectory, application: &str) -> [[String;
 }
 
 /// Whether `serving` instances are enough to keep `held` others waiting.
-fn can_hold(serving: usize, held: usize, min_serving_percent: u8) -> bool {
+pub(crate) fn can_hold(serving: usize, held: usize, min_serving_percent: u8) -> bool {
     serving > 0 && serving * 100 >= (serving + held) * usize::from(min_serving_percent)
 }
 

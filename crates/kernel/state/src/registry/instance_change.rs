@@ -11,12 +11,17 @@ use serde::{Deserialize, Serialize};
 use crate::command::{Command, CommandAction, WriteOp};
 use crate::growth_ledger::AccountId;
 use crate::id::Zxid;
+use crate::leases::lease::LeaseOrigin;
 use crate::outcome::CommandEffect;
 use crate::path;
 use crate::registry::drain;
 use crate::registry::instance::{Address, address_of_node, address_of_record};
+use crate::registry::pod::PodIdentity;
+use crate::registry::process::application_of;
 use crate::registry::registration::{ClientProtocol, PUBLIC_NAMESPACE, RegistrationName, directory_of_change};
+use crate::registry::setting::InstanceKey;
 use crate::registry::status::Liveness;
+use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
 use crate::tree::acl::ClientIdentity;
 use crate::tree::change::{ChangeKind, TreeChange};
@@ -52,6 +57,18 @@ pub enum InstanceEvent {
     Disconnected,
     /// It is out of the lists until its client returns.
     Hidden,
+    /// Its pod is starting, or fails its readiness probe.
+    PodNotReady,
+    /// Its pod is being stopped.
+    PodTerminating,
+    /// Its pod was deleted, or has finished.
+    PodGone,
+    /// Its pod no longer keeps it out of the lists.
+    PodInService,
+    /// A container of its pod was killed for exceeding its memory limit.
+    PodOutOfMemory,
+    /// Its pod was evicted.
+    PodEvicted,
 }
 
 impl InstanceEvent {
@@ -98,6 +115,8 @@ pub struct InstanceChange<'a> {
     pub identities: &'a [ClientIdentity],
     /// The account of that client, or of the lease for which the server acts.
     pub account: Option<AccountId>,
+    /// The Kubernetes pod of the instance.
+    pub pod: Option<&'a PodIdentity>,
 }
 
 /// The version and the group that tell apart the services of one Dubbo interface. Both are empty for an application,
@@ -177,6 +196,7 @@ impl State {
         &self,
         command: &Command,
         account: Option<AccountId>,
+        lease_origin: Option<LeaseOrigin>,
         effect: &CommandEffect,
         changes: &[TreeChange],
         observers: &[Arc<dyn InstanceObserver>],
@@ -187,7 +207,8 @@ impl State {
                       variant: ServiceVariant<'_>,
                       event,
                       origin,
-                      is_superseded| {
+                      is_superseded,
+                      pod: Option<PodIdentity>| {
             let change = InstanceChange {
                 zxid: self.zxid,
                 at: self.at,
@@ -204,6 +225,7 @@ impl State {
                 is_superseded,
                 identities: &command.identities,
                 account,
+                pod: pod.as_ref(),
             };
             observers.iter().for_each(|observer| observer.instance_changed(&change));
         };
@@ -244,6 +266,7 @@ impl State {
                         InstanceEvent::Changed,
                         ChangeOrigin::Log,
                         false,
+                        write.setting.pod.as_ref().map(|binding| binding.pod.clone()),
                     );
                 }
                 return;
@@ -254,6 +277,7 @@ impl State {
             match locate(change) {
                 Some((namespace, directory, address)) => {
                     let event = event_of(command, change.kind);
+                    let pod = self.pod_of_change(change, (namespace, directory), &address, lease_origin);
                     report(
                         namespace,
                         directory,
@@ -262,11 +286,35 @@ impl State {
                         event,
                         origin_of(change),
                         event.is_departure() && self.has_other_connection(namespace, directory, change),
+                        pod,
                     );
                 }
                 None => report_path(&change.path),
             }
         }
+    }
+
+    fn pod_of_change(
+        &self,
+        change: &TreeChange,
+        (namespace, directory): (&str, &str),
+        address: &Address<'_>,
+        origin: Option<LeaseOrigin>,
+    ) -> Option<PodIdentity> {
+        if !self.has_pods() || origin_of(change) == ChangeOrigin::OtherSite {
+            return None;
+        }
+        let (_, name) = path::split(&change.path)?;
+        let name = registration_name(change).map_or(name.into(), |parsed| parsed.name);
+        let application = application_of(directory, &name);
+        if let Some((pod, _)) = origin.and_then(|origin| self.pod_claiming(&address.host, origin, application)) {
+            return Some(pod.identity);
+        }
+        // Another pod may have taken over the address. Its binding is then the only trace of the instance's pod.
+        let instance = InstanceKey::of_entry(directory, &name, address);
+        let setting = self.setting_or_default(&ServiceDirectory::from_stored(namespace, directory), &instance);
+        let binding = setting.pod.filter(|_| change.kind != ChangeKind::Created)?;
+        Some(binding.pod)
     }
 
     /// Whether the changed registration belongs to a connection, and another live one has registered the same instance.

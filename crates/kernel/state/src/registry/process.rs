@@ -26,7 +26,7 @@ use crate::id::LeaseId;
 use crate::registry::instance_change::InstanceEvent;
 
 pub use follow::EntryParts;
-pub(crate) use follow::Movement;
+pub(crate) use follow::{Movement, application_of};
 
 /// Spring deregisters and registers again within this time when it refreshes its config. Most JVMs take longer to restart.
 const REFRESH_WINDOW: Duration = Duration::from_secs(5);
@@ -52,6 +52,8 @@ pub struct Evidence {
     pub application: Option<u64>,
     /// A hash of the host name in Spring's default Eureka ID. In Kubernetes, it is the name of the pod.
     pub host_name: Option<u64>,
+    /// A hash of the UID of its Kubernetes pod.
+    pub pod: Option<u64>,
     /// Whether the process is a Spring Cloud application, which registers again after a config refresh.
     pub may_refresh: bool,
 }
@@ -115,7 +117,10 @@ impl Ending {
 /// How `next` relates to `previous`. `vacancy` is `None` if `previous` still existed when `next` was registered.
 pub fn continuity(previous: &Evidence, vacancy: Option<Vacancy>, next: &Evidence) -> Continuity {
     let differs = |one: Option<u64>, other: Option<u64>| one.zip(other).is_some_and(|(one, other)| one != other);
-    if differs(previous.application, next.application) || differs(previous.host_name, next.host_name) {
+    if differs(previous.pod, next.pod)
+        || differs(previous.application, next.application)
+        || differs(previous.host_name, next.host_name)
+    {
         return Continuity::Unrelated;
     }
     match (previous.started_at, next.started_at) {
@@ -161,6 +166,10 @@ mod tests {
             host_name: Some(name),
             ..Evidence::default()
         };
+        let with_uid = |uid| Evidence {
+            pod: Some(uid),
+            ..dubbo(1, 10)
+        };
         let session = Evidence {
             connection: Some(LeaseId(1)),
             ..Evidence::default()
@@ -170,6 +179,7 @@ mod tests {
             (dubbo(1, 10), dubbo(1, 11), New),
             (dubbo(1, 10), dubbo(2, 10), Unrelated),
             (pod(1), pod(2), Unrelated),
+            (with_uid(1), with_uid(2), Unrelated),
             (session.clone(), session, Same),
         ] {
             for vacancy in [

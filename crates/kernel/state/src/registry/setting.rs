@@ -22,6 +22,7 @@ use crate::records::audit::AuditNote;
 use crate::registry::gate::Hold;
 use crate::registry::instance::Address;
 use crate::registry::instance_record::InstanceRecord;
+use crate::registry::pod::{PodBinding, PodOutage};
 use crate::registry::process::{Continuity, Ending};
 use crate::registry::registration::ClientProtocol;
 use crate::registry::status::OperatorOverrides;
@@ -31,7 +32,7 @@ use crate::tree::node::NodeSlot;
 
 const AREA: &str = Area::InstanceSettings.name();
 /// The first byte of an encoded setting.
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 4;
 
 /// How long a setting outlives its instance, as in Nacos. A process that registers at the address within this time
 /// inherits it; see [`InstanceSetting::passed_on`].
@@ -66,6 +67,8 @@ pub struct InstanceSetting {
     pub is_own_disable: bool,
     /// When another process registered and inherited the disable. The state sets it.
     pub inherited_at: Option<Timestamp>,
+    /// The Kubernetes pod of the instance. The state sets it.
+    pub pod: Option<PodBinding>,
 }
 
 /// An operator's decision whether an instance gets calls. Stored by position.
@@ -206,6 +209,12 @@ impl InstanceSetting {
             && self.check.is_none()
             && self.checked.is_none()
             && self.hold.is_none()
+            && self.pod_outage().is_none()
+    }
+
+    /// Why the pod of the instance is out of service.
+    pub fn pod_outage(&self) -> Option<&PodOutage> {
+        self.pod.as_ref()?.outage.as_ref()
     }
 
     /// Whether the setting has outlived its instance for too long.
@@ -239,6 +248,7 @@ impl InstanceSetting {
             self = self.without_disable();
             self.weight = None;
             self.metadata.clear();
+            self.pod = None;
         }
         self.inherited_at = self.disables().then_some(now);
         self
@@ -277,12 +287,16 @@ impl InstanceSetting {
     }
 
     /// What the setting overrides for the registration with this protocol and name. Health checks apply only to
-    /// persistent registrations. A setting knows nothing about drains, so `is_drained` is false.
+    /// persistent registrations, and pods only to the leased ones of this site. A setting knows nothing about drains, so
+    /// `is_drained` is false.
     pub fn overrides(&self, protocol: Option<ClientProtocol>, name: &str, is_persistent: bool) -> OperatorOverrides {
         let status = self.override_for(protocol, name).map(|set| set.status);
         let checked = self.checked.as_ref().filter(|_| is_persistent);
+        let may_be_pod = !is_persistent && !protocol.is_some_and(ClientProtocol::is_copy);
+        let outage = self.pod_outage().filter(|_| may_be_pod);
         OperatorOverrides {
             is_drained: false,
+            pod: outage.map(PodOutage::standing).unwrap_or_default(),
             is_gated: self.hold.as_ref().is_some_and(Hold::is_in_effect),
             is_enabled: status.map(|status| status == OverrideStatus::Up),
             is_healthy: checked.map(|outcome| outcome.is_healthy),
@@ -319,6 +333,12 @@ impl State {
         let settings = self.settings_directory(&directory.namespace, &directory.path)?;
         let slot = self.tree.child(settings, instance.0.as_bytes())?;
         Some(self.stored_setting(slot))
+    }
+
+    /// The setting of one instance; an empty one if there is none, or if it cannot be read.
+    pub(crate) fn setting_or_default(&self, directory: &ServiceDirectory, instance: &InstanceKey) -> InstanceSetting {
+        let stored = self.setting(directory, instance);
+        stored.and_then(|stored| stored.setting).unwrap_or_default()
     }
 
     /// The directories that have settings.

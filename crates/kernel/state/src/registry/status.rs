@@ -36,13 +36,29 @@ pub enum Liveness {
     Hidden,
 }
 
-/// What operators and health checks decided about an instance. `None` keeps the value that the client registered.
+/// What the Kubernetes pod of an instance means for it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum PodStanding {
+    /// The pod is ready, or the instance belongs to no known pod.
+    #[default]
+    InService,
+    /// The pod is unready, terminating or gone.
+    Out,
+    /// The pod was evicted from an unreachable node, so only its heartbeats tell whether it is still running.
+    OutUnlessAlive,
+    /// The pod is out of service, but too few other instances are serving.
+    Needed,
+}
+
+/// What operators, health checks and Kubernetes decided about an instance. `None` keeps the value that the client registered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OperatorOverrides {
     /// Whether a drain covers the address.
     pub is_drained: bool,
     /// Whether the readiness gate holds the instance.
     pub is_gated: bool,
+    /// Whether its pod is in service.
+    pub pod: PodStanding,
     /// Replaces [`InstanceFacts::is_enabled`].
     pub is_enabled: Option<bool>,
     /// Replaces [`InstanceFacts::is_healthy`] with the result of a health check.
@@ -75,6 +91,8 @@ pub enum SuspectReason {
     SelfPreservation,
     /// This member is isolated from the members that probably receive the client's heartbeats.
     Partitioned,
+    /// See [`PodStanding::Needed`].
+    Pod,
 }
 
 /// Why an instance gets no calls.
@@ -101,6 +119,8 @@ pub enum UnlistedReason {
     Hidden,
     /// It is a new process, and the readiness gate holds it.
     Gated,
+    /// Its pod is out of service.
+    Pod,
 }
 
 /// Decides the status of one registration. The first reason that applies wins.
@@ -108,11 +128,18 @@ pub fn serving_status(facts: InstanceFacts, liveness: Liveness, overrides: Opera
     if overrides.is_drained {
         return ServingStatus::Unlisted(UnlistedReason::Drained);
     }
+    let is_pod_out = match overrides.pod {
+        PodStanding::Out => true,
+        PodStanding::OutUnlessAlive => liveness != Liveness::Alive,
+        PodStanding::InService | PodStanding::Needed => false,
+    };
     match (liveness, not_serving_reason(facts, overrides)) {
+        _ if is_pod_out => ServingStatus::Unlisted(UnlistedReason::Pod),
         (Liveness::Hidden, _) => ServingStatus::Unlisted(UnlistedReason::Hidden),
         _ if overrides.is_gated => ServingStatus::Unlisted(UnlistedReason::Gated),
         (_, Some(reason)) => ServingStatus::NotServing(reason),
         (Liveness::Suspect(reason), None) => ServingStatus::Suspect(reason),
+        (Liveness::Alive, None) if overrides.pod == PodStanding::Needed => ServingStatus::Suspect(SuspectReason::Pod),
         (Liveness::Alive, None) => ServingStatus::Serving,
     }
 }

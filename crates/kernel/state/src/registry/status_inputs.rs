@@ -76,7 +76,7 @@ impl State {
         (self.has_drains() && drain::applies_to(directory)) || self.settings_directory(namespace, directory).is_some()
     }
 
-    fn overrides(&self, namespace: &str, directory: &str, slot: NodeSlot) -> OperatorOverrides {
+    pub(crate) fn overrides(&self, namespace: &str, directory: &str, slot: NodeSlot) -> OperatorOverrides {
         let is_provider = self.tree.node(slot).class.is_some_and(|class| class.is_provider);
         if !is_provider || !self.may_have_overrides(namespace, directory) {
             return OperatorOverrides::default();

@@ -166,6 +166,7 @@ impl State {
             self.grant(suspect, lease.period_ms, lease.secret, lease.client);
             if let Some(successor) = self.leases.get_mut(&suspect) {
                 successor.account = lease.account;
+                successor.origin = lease.origin;
             }
             for slot in registrations {
                 self.change_owner(slot, NodeOwner::Lease(suspect));

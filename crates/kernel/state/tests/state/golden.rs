@@ -328,6 +328,7 @@ fn is_covered(command: &Command) {
         | CommandAction::WriteSiteCopies(_)
         | CommandAction::NoteDeregistration(_)
         | CommandAction::Checkpoint
+        | CommandAction::BindPods(_)
         | CommandAction::SetPressureThreshold(_)
         | CommandAction::Audited(_)
         | CommandAction::SetInstance(_)
@@ -461,6 +462,7 @@ fn setting_commands() -> Vec<Command> {
     let methods = [CheckMethod::Manual, CheckMethod::Tcp, http].into_iter().cycle();
     let set = |(status, method)| {
         let setting = InstanceSetting {
+            pod: None,
             status_override: Some(StatusOverride {
                 status,
                 by: "ann".into(),
@@ -555,6 +557,7 @@ fn site_commands() -> Vec<Command> {
         CommandAction::NoteDeregistration(Box::new(instance)),
         CommandAction::Checkpoint,
         CommandAction::SetPressureThreshold(1),
+        CommandAction::BindPods(orana_state::ServiceDirectory::public("/services/shop")),
     ];
     actions.map(Command::of_server).into()
 }

@@ -41,9 +41,11 @@ fn suspected_lease(command: &Command) -> Option<LeaseId> {
 }
 
 impl State {
-    /// Releases the held instances that are needed after `changes[start..]`.
-    pub(crate) fn follow_gates(&mut self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
-        if !self.has_gates() || self.is_fork() {
+    /// Lists the instances that their services need after `changes[start..]`: first those that the gate holds, and then
+    /// those whose pods are out of service.
+    pub(crate) fn follow_minimums(&mut self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
+        let (has_gates, has_pods) = (self.has_gates() && !self.is_fork(), self.has_pods());
+        if !has_gates && !has_pods {
             return;
         }
         let changed = changes[start..].iter().filter_map(locate);
@@ -54,7 +56,12 @@ impl State {
             directories.extend(self.registered_services(lease));
         }
         for directory in &directories {
-            self.release_needed(directory, changes);
+            if has_gates {
+                self.release_needed(directory, changes);
+            }
+            if has_pods {
+                self.list_needed_pods(directory, changes);
+            }
         }
     }
 
@@ -111,23 +118,37 @@ impl State {
         }
     }
 
-    /// Whether `held` instances like that of `hold` can stay out of the lists. Usually the first few entries decide.
+    /// Whether `held` instances like that of `hold` can stay out of the lists.
     fn has_enough_serving(&self, directory: &ServiceDirectory, hold: &Hold, held: usize) -> bool {
         let Some(policy) = hold.policy(self) else {
             return false;
         };
+        let is_enough = |serving| can_hold(serving, held, policy.min_serving_percent);
+        is_enough(self.count_serving_peers(directory, &hold.peer_group, is_enough))
+    }
+
+    /// Counts the serving instances of a peer group until their number `is_enough`. Usually the first few entries decide.
+    pub(crate) fn count_serving_peers(
+        &self,
+        directory: &ServiceDirectory,
+        group: &str,
+        is_enough: impl Fn(usize) -> bool,
+    ) -> usize {
         let is_serving_peer = |entry: &InstanceRef<'_>| {
             entry.protocol != Some(ClientProtocol::Site)
                 && entry.status(directory).is_some_and(ServingStatus::is_serving)
-                && entry.class().is_some_and(|class| {
-                    peer_group(class.kind, &entry.name, entry.protocol, entry.data) == hold.peer_group
-                })
+                && entry
+                    .class()
+                    .is_some_and(|class| peer_group(class.kind, &entry.name, entry.protocol, entry.data) == group)
         };
         let mut serving = BTreeSet::new();
-        self.instances(directory).filter(is_serving_peer).any(|entry| {
+        for entry in self.instances(directory).filter(is_serving_peer) {
             serving.extend(entry.address(&directory.path).map(Address::into_owned));
-            can_hold(serving.len(), held, policy.min_serving_percent)
-        })
+            if is_enough(serving.len()) {
+                break;
+            }
+        }
+        serving.len()
     }
 
     fn set_hold(
@@ -137,8 +158,7 @@ impl State {
         hold: Option<Hold>,
         changes: &mut Vec<TreeChange>,
     ) {
-        let stored = self.setting(directory, instance).and_then(|stored| stored.setting);
-        let mut setting = stored.unwrap_or_default();
+        let mut setting = self.setting_or_default(directory, instance);
         setting.hold = hold;
         self.replace_setting(directory, instance, &setting, changes);
     }

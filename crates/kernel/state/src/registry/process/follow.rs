@@ -1,4 +1,4 @@
-//! Finds the processes that a command adds and removes, and tells the overrides and the readiness gate about newcomers.
+//! Finds the processes that a command adds and removes, and tells pods, overrides and the readiness gate about newcomers.
 //!
 //! Only an instance with a gate or a setting leaves a record when it departs, so all others cost one lookup per command.
 //!
@@ -8,17 +8,19 @@
 
 use std::borrow::Cow;
 use std::net::IpAddr;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use memchr::memmem::Finder;
 use orana_core::Timestamp;
+use orana_core::registry::tree;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::{Continuity, Ending, Evidence, RECONNECT_WINDOW, Vacancy, continuity};
 use crate::command::{Command, CommandAction};
 use crate::id::LeaseId;
+use crate::leases::lease::LeaseOrigin;
 use crate::path;
 use crate::records::area::Area;
 use crate::records::record::Record;
@@ -26,8 +28,9 @@ use crate::records::system::{RecordWrite, SYSTEM_PREFIX};
 use crate::registry::drain;
 use crate::registry::gate::peer_group;
 use crate::registry::instance::InstanceRef;
-use crate::registry::instance_change::{encoded_parameter, event_of, locate};
+use crate::registry::instance_change::{InstanceObserver, encoded_parameter, event_of, locate};
 use crate::registry::instance_record::InstanceRecord;
+use crate::registry::pod::{Candidate, PodIdentity};
 use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationKey, RegistrationName};
 use crate::registry::setting::InstanceKey;
 use crate::registry::suspect::ServiceDirectory;
@@ -112,6 +115,18 @@ impl EntryParts<'_> {
     }
 }
 
+/// The application of an entry with this name: that in a Dubbo URL, still encoded, or else the one of its directory.
+pub(crate) fn application_of<'e>(directory: &'e str, name: &'e str) -> &'e str {
+    match tree::category_of_directory(directory) {
+        Some(_) => encoded_parameter(name, &APPLICATION),
+        None => directory.rsplit('/').next().unwrap_or_default(),
+    }
+}
+
+fn uid_hash(pod: &PodIdentity) -> u64 {
+    xxh3_64(pod.uid.as_bytes())
+}
+
 fn curator_timestamp(data: &[u8]) -> Option<Timestamp> {
     let (_, rest) = std::str::from_utf8(data).ok()?.split_once(r#""timestamp":""#)?;
     rest.split('"').next()?.parse().ok()
@@ -192,21 +207,42 @@ impl Movement {
         })
     }
 
+    fn candidate(&self, origin: LeaseOrigin) -> Candidate {
+        let application = match &*self.application {
+            "" => application_of(&self.directory.path, ""),
+            of_url => of_url,
+        };
+        Candidate {
+            instance: self.instance.clone(),
+            origin,
+            application: application.to_owned(),
+            peer_group: self.peer_group.clone(),
+        }
+    }
+
     fn departure_name(&self) -> String {
         format!("{} {}", self.directory.path, self.instance)
     }
 }
 
 impl State {
-    /// Follows the processes that `changes[start..]` add and remove.
-    pub(crate) fn follow_processes(&mut self, command: &Command, changes: &mut Vec<TreeChange>, start: usize) {
-        if !(self.has_gates() || self.has_settings()) || self.is_fork() {
+    /// Follows the processes that `changes[start..]` add and remove. `origin` is that of their lease.
+    pub(crate) fn follow_processes(
+        &mut self,
+        command: &Command,
+        origin: Option<LeaseOrigin>,
+        changes: &mut Vec<TreeChange>,
+        start: usize,
+        observers: &[Arc<dyn InstanceObserver>],
+    ) {
+        let has_pods = self.has_pods();
+        let follows_all = has_pods || self.has_gates();
+        if !(follows_all || self.has_settings()) || (self.is_fork() && !has_pods) {
             return;
         }
         let is_followed = |change: &&TreeChange| {
-            locate(change).is_some_and(|(namespace, path, _)| {
-                self.has_gates() || self.settings_directory(namespace, path).is_some()
-            })
+            locate(change)
+                .is_some_and(|(namespace, path, _)| follows_all || self.settings_directory(namespace, path).is_some())
         };
         let mut departures = Vec::new();
         let mut arrivals = Vec::new();
@@ -222,11 +258,17 @@ impl State {
             self.record_departure(departure, ending);
         }
         let was_provisional = command.received_at.is_some_and(|at| self.at - at > MAX_LOG_DELAY);
-        for arrival in arrivals {
+        for mut arrival in arrivals {
+            let candidate = origin.filter(|_| has_pods).map(|origin| arrival.candidate(origin));
             if !was_provisional && self.is_watched(&arrival) {
+                let pod = candidate.as_ref().and_then(|one| self.pod_of_candidate(one));
+                arrival.evidence.pod = pod.map(|(pod, _)| uid_hash(&pod.identity));
                 let continuity = self.continuity_of(&arrival);
                 self.pass_on_setting(&arrival.directory, &arrival.instance, continuity, changes);
                 self.hold_if_new(&arrival, continuity, changes);
+            }
+            if let Some(candidate) = candidate {
+                self.bind_pod(&arrival.directory, &candidate, changes, observers);
             }
         }
     }
@@ -255,8 +297,14 @@ impl State {
     }
 
     fn is_watched(&self, movement: &Movement) -> bool {
-        self.setting(&movement.directory, &movement.instance).is_some()
-            || self.gate_policy(&movement.directory, &movement.application).is_some()
+        let has_setting = self.setting(&movement.directory, &movement.instance).is_some();
+        !self.is_fork() && (has_setting || self.gate_policy(&movement.directory, &movement.application).is_some())
+    }
+
+    /// The [`Evidence::pod`] of the process that has had the instance so far.
+    fn previous_pod(&self, movement: &Movement) -> Option<u64> {
+        let binding = self.setting_or_default(&movement.directory, &movement.instance).pod;
+        binding.map(|binding| uid_hash(&binding.pod))
     }
 
     /// The closest relation to the other registrations of the instance, or else to the one that left last.
@@ -269,7 +317,17 @@ impl State {
         let earlier = self
             .entries_of(&arrival.directory, &arrival.instance)
             .filter(is_earlier);
-        let overlapping = earlier.map(|entry| continuity(&entry.evidence(), None, &arrival.evidence));
+        let pod = self.previous_pod(arrival);
+        let overlapping = earlier.map(|entry| {
+            continuity(
+                &Evidence {
+                    pod,
+                    ..entry.evidence()
+                },
+                None,
+                &arrival.evidence,
+            )
+        });
         if let Some(closest) = overlapping.min() {
             return closest;
         }
@@ -282,7 +340,11 @@ impl State {
             ending: departure.value.ending,
             duration: self.at - departure.created_at,
         });
-        continuity(&departure.value.evidence, vacancy, &arrival.evidence)
+        let previous = Evidence {
+            pod: pod.or(departure.value.evidence.pod),
+            ..departure.value.evidence
+        };
+        continuity(&previous, vacancy, &arrival.evidence)
     }
 
     fn record_departure(&mut self, movement: Movement, ending: Ending) {
@@ -290,10 +352,12 @@ impl State {
             return;
         }
         let key = [&*movement.directory.namespace, &movement.departure_name()];
-        let departure = Departure {
-            ending,
-            evidence: movement.evidence,
+        let at_address = || Some(uid_hash(&self.pod_at(&movement.instance.address().host)?.identity));
+        let evidence = Evidence {
+            pod: self.previous_pod(&movement).or_else(at_address),
+            ..movement.evidence
         };
+        let departure = Departure { ending, evidence };
         // Deleting first keeps the records in the order of their times. There may be none, which is a rejection.
         let _ = self.write_record(&Departure::delete(&key), &mut Vec::new());
         let _ = self.write_record(&departure.put(&key), &mut Vec::new());

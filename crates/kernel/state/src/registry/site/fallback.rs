@@ -106,6 +106,7 @@ impl State {
             self.report_instances(
                 &server_command(),
                 None,
+                None,
                 &CommandEffect::RecordWritten,
                 &changes[start..],
                 observers,

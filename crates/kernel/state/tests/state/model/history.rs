@@ -124,7 +124,10 @@ fn tally(seen: &mut BTreeMap<String, u32>, action: &CommandAction, outcome: &Com
         (CommandAction::ForgetDeletedConfig(_), result) => count("ForgetDeletedConfig", result.map(drop)),
         (CommandAction::WriteSiteCopies(_), result) => count("WriteSiteCopies", result.map(drop)),
         (
-            CommandAction::NoteDeregistration(_) | CommandAction::Checkpoint | CommandAction::SetPressureThreshold(_),
+            CommandAction::NoteDeregistration(_)
+            | CommandAction::Checkpoint
+            | CommandAction::BindPods(_)
+            | CommandAction::SetPressureThreshold(_),
             result,
         ) => count("Marker", result.map(drop)),
         (CommandAction::ImportStats(_), result) => count("ImportStats", result.map(drop)),

@@ -136,6 +136,7 @@ impl Model {
             | CommandAction::WriteSiteCopies(_)
             | CommandAction::NoteDeregistration(_)
             | CommandAction::Checkpoint
+            | CommandAction::BindPods(_)
             | CommandAction::SetPressureThreshold(_)
             | CommandAction::Audited(_)
             | CommandAction::SetInstance(_)
