@@ -12,7 +12,13 @@ use crate::{cargo_command, install};
 pub(crate) fn run(arguments: &[String]) -> Result<ExitCode> {
     // A build of its own, so that the server does not get the features of the benchmark's dependencies.
     if env::var_os("ORANA_BIN").is_none() {
-        cargo_command::run(cargo_command::command().args(["build", "--release", "-p", "orana-cli"]))?;
+        cargo_command::run(cargo_command::command().args([
+            "build",
+            "--release",
+            "-p",
+            "orana-cli",
+            "--features=kubernetes",
+        ]))?;
     }
     let mut command = cargo_command::command();
     command.args(["run", "--profile", "bench", "-p", "orana-bench", "--"]);

@@ -150,7 +150,14 @@ fn run_scenarios(tiers: &[&str], topic: Option<&str>) -> Result<()> {
 /// Builds the release binary for `tests`, unless `ORANA_BIN` names another one.
 fn use_release_binary(tests: &mut Command) -> Result<()> {
     if std::env::var_os("ORANA_BIN").is_none() {
-        run(cargo_command::command().args(["build", "--locked", "--release", "-p", "orana-cli"]))?;
+        run(cargo_command::command().args([
+            "build",
+            "--locked",
+            "--release",
+            "-p",
+            "orana-cli",
+            "--features=kubernetes",
+        ]))?;
         tests.env("ORANA_BIN", paths::built("release/orana"));
     }
     Ok(())

@@ -71,6 +71,7 @@ pub(super) fn build(platform: Platform) -> Result<BuiltBinary> {
         "--locked",
         "--package",
         "orana-cli",
+        "--features=kubernetes",
         "--bin",
         "orana",
     ];
@@ -105,7 +106,15 @@ pub(crate) fn check_macos() -> Result<()> {
     let triple = Platform::MacosArm64.triple();
     add_target(&triple)?;
     let mut clippy = zigbuild()?;
-    clippy.args(["clippy", "--locked", "--package", "orana-cli", "--target", &triple]);
+    clippy.args([
+        "clippy",
+        "--locked",
+        "--package",
+        "orana-cli",
+        "--features=kubernetes",
+        "--target",
+        &triple,
+    ]);
     run(clippy.args(["--", "-D", "warnings"]))
 }
 

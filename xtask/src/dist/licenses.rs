@@ -44,10 +44,21 @@ pub(super) fn text(platform: Platform) -> Result<String> {
 fn linked_packages(platform: Platform) -> Result<Vec<Package>> {
     let triple = platform.triple();
     let mut tree = cargo_command::command();
-    tree.args(["tree", "--locked", "--package", "orana-cli", "--target", &triple]);
+    tree.args([
+        "tree",
+        "--locked",
+        "--package",
+        "orana-cli",
+        "--features=kubernetes",
+        "--target",
+        &triple,
+    ]);
     let tree = output(tree.args(["--edges", "normal,no-proc-macro", "--prefix", "none"]))?;
     let linked: BTreeSet<&str> = tree.lines().collect();
     let metadata = MetadataCommand::new()
+        .features(cargo_metadata::CargoOpt::SomeFeatures(vec![
+            "orana-cli/kubernetes".to_owned(),
+        ]))
         .current_dir(paths::repository())
         .other_options(["--locked".to_owned(), format!("--filter-platform={triple}")])
         .exec()?;

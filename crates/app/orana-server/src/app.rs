@@ -33,6 +33,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::LocalBoxFuture;
 use orana_access::ProtocolKind;
 use orana_api::status::PortStatus;
+use orana_kubernetes::PodApi;
 use orana_member::supervisor::Supervisor;
 use orana_member::{MemberFailure, MemberHandle, StartError, StartProgress};
 use orana_protocol_nacos::NacosGrpcListener;
@@ -80,6 +81,9 @@ pub enum ServerError {
     /// The directory of `load-configs` cannot be used.
     #[error("cannot load the configurations of `load-configs`: {0}")]
     LoadConfigs(String),
+    /// The setting `kubernetes` cannot be used.
+    #[error("cannot follow pods (setting `kubernetes`): {0}")]
+    Kubernetes(String),
     /// The administrator of `first-administrator-password-file` cannot be created.
     #[error("cannot create the first administrator with the password in `{}`: {reason}", file.display())]
     FirstAdministrator {
@@ -116,7 +120,20 @@ pub async fn run(
     shutdown: impl Future<Output = ()>,
     on_ready: impl FnOnce(&ReadyReport),
 ) -> Result<(), ServerError> {
-    boxed_run(config, Box::pin(shutdown), Box::new(on_ready)).await
+    run_with_pod_api(config, None, shutdown, on_ready).await
+}
+
+/// Like [`run`]. If there is a `pod_api`, the server follows its pods in place of those of the setting `kubernetes`.
+///
+/// # Errors
+/// As for [`run`].
+pub async fn run_with_pod_api(
+    config: ServerConfig,
+    pod_api: Option<Arc<dyn PodApi>>,
+    shutdown: impl Future<Output = ()>,
+    on_ready: impl FnOnce(&ReadyReport),
+) -> Result<(), ServerError> {
+    boxed_run(config, pod_api, Box::pin(shutdown), Box::new(on_ready)).await
 }
 
 type ReadyCallback<'a> = Box<dyn FnOnce(&ReadyReport) + 'a>;
@@ -126,14 +143,16 @@ type ReadyCallback<'a> = Box<dyn FnOnce(&ReadyReport) + 'a>;
 #[inline(never)]
 fn boxed_run<'a>(
     config: ServerConfig,
+    pod_api: Option<Arc<dyn PodApi>>,
     shutdown: LocalBoxFuture<'a, ()>,
     on_ready: ReadyCallback<'a>,
 ) -> LocalBoxFuture<'a, Result<(), ServerError>> {
-    Box::pin(run_until_shutdown(config, shutdown, on_ready))
+    Box::pin(run_until_shutdown(config, pod_api, shutdown, on_ready))
 }
 
 async fn run_until_shutdown(
     config: ServerConfig,
+    mut pod_api: Option<Arc<dyn PodApi>>,
     mut shutdown: LocalBoxFuture<'_, ()>,
     on_ready: ReadyCallback<'_>,
 ) -> Result<(), ServerError> {
@@ -149,6 +168,13 @@ async fn run_until_shutdown(
 
     // Before the data directory is touched, so that an address in use is the only error.
     let preloaded = preload::read_files(&config)?;
+    if let Some(setting) = config.kubernetes.as_ref().filter(|_| pod_api.is_none()) {
+        pod_api = Some(
+            Box::pin(orana_kubernetes::connect(setting))
+                .await
+                .map_err(ServerError::Kubernetes)?,
+        );
+    }
     let identity = load_identity(&config, &tasks)?;
     let ports = BoundPorts::bind(&config, identity.as_ref(), &admission).await?;
     if config.dev {
@@ -191,6 +217,7 @@ async fn run_until_shutdown(
         () = &mut shutdown => return Ok(()),
     };
     let adapters = Adapters::start(&member, &config, admission, identity, &http_ports, &tasks);
+    adapters.features.follow_pods(pod_api, &tasks);
     let (system, accounts) = (&adapters.features.system, &adapters.features.accounts);
     if let Some(file) = &config.first_administrator_password_file {
         if member.has_other_members() {

@@ -123,6 +123,8 @@ pub struct ServerConfig {
     pub monitor: Option<SocketAddr>,
     /// Base URL of a Prometheus server with the metrics of Dubbo 3 applications. It can contain a password.
     pub prometheus: Option<Secret>,
+    /// `in-cluster` or a kubeconfig, for the Kubernetes cluster whose pods the server follows.
+    pub kubernetes: Option<PathBuf>,
     /// Time that a Dubbo consumer needs to use a list without a drained instance.
     pub drain_apply_dubbo: Duration,
     /// The same for other consumers.
@@ -447,6 +449,7 @@ impl Default for ServerConfig {
             test_remote_clients: false,
             monitor: None,
             prometheus: None,
+            kubernetes: None,
             // Dubbo 3 delays a notification by up to 5 s, and Spring's load balancer caches a list for 35 s.
             drain_apply_dubbo: Duration::from_secs(5),
             drain_apply_other: Duration::from_secs(35),

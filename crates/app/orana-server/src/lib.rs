@@ -6,7 +6,7 @@
 mod app;
 pub mod config;
 
-pub use app::{ReadyReport, ServerError, has_accounts, run};
+pub use app::{ReadyReport, ServerError, has_accounts, run, run_with_pod_api};
 pub use orana_access::{SetupSecret, normalize_group};
 pub use orana_member::panic_policy::end_process_on_panic;
 pub use orana_state::is_registration_node;

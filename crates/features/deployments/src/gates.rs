@@ -4,6 +4,8 @@
 mod opener;
 mod readiness;
 
+pub use readiness::{ConsumerProgress, EUREKA_POLL_TIME};
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +19,7 @@ use orana_core::audit::AuditEvent;
 use orana_kernel::health_endpoint::{ProbeKind, sees_policy};
 use orana_kernel::lookup::may_read_details;
 use orana_state::audit::AuditNote;
-use orana_state::gate::{GatePolicy, HoldReason};
+use orana_state::gate::{DEFAULT_MIN_SERVING_PERCENT, GatePolicy, HoldReason};
 use orana_state::{Area, Record};
 use orana_transport::{ApiError, ApiResult};
 use serde::{Deserialize, Serialize};
@@ -28,7 +30,6 @@ use crate::policy_subject::PolicySubject;
 const DEFAULT_DELAY: Duration = Duration::from_secs(30);
 const DEFAULT_MAX_WAIT: Duration = Duration::from_mins(5);
 const LONGEST_WAIT: Duration = Duration::from_hours(1);
-const DEFAULT_MIN_SERVING_PERCENT: u8 = 25;
 const MAX_MIN_SERVING_PERCENT: u8 = 90;
 const MAX_LISTED_HOLDS: usize = 100;
 

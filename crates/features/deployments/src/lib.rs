@@ -25,6 +25,7 @@ mod suspects;
 use std::sync::Arc;
 use std::time::Duration;
 
+use orana_catalog::{Instance, Service, ServiceKind};
 use orana_kernel::{Kernel, SystemCaller};
 use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
@@ -32,6 +33,7 @@ use orana_traffic::Traffic;
 
 pub(crate) use drains::{Deregistrations, DrainObservations};
 pub use drains::{proven_providers, visible_drains};
+pub use gates::{ConsumerProgress, EUREKA_POLL_TIME};
 pub use overrides::OverriddenInstance;
 
 /// How long consumers need to use a list that they have received.
@@ -41,6 +43,14 @@ pub struct ApplyTimes {
     pub dubbo: Duration,
     /// For all others.
     pub other: Duration,
+}
+
+impl ApplyTimes {
+    /// The time for the consumers of this instance.
+    pub fn of(self, service: &Service, instance: &Instance) -> Duration {
+        let is_dubbo = service.kind == ServiceKind::Interface || instance.is_dubbo_application();
+        if is_dubbo { self.dubbo } else { self.other }
+    }
 }
 
 /// Takes instances out of service, and lets new ones in.
@@ -70,6 +80,11 @@ impl Deployments {
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),
         })
+    }
+
+    /// How long consumers need to use a list that they have received.
+    pub fn apply_times(&self) -> ApplyTimes {
+        self.apply_times
     }
 
     /// Spawns the tasks that follow and end drains, report on the drains of other sites, and open readiness gates.

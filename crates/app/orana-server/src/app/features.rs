@@ -9,6 +9,7 @@ use orana_configs::Configs;
 use orana_deployments::{ApplyTimes, Deployments};
 use orana_diagnostics::{ClientPort, Diagnostics, DiagnosticsSettings, Features, ProtocolLoad};
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
+use orana_kubernetes::{Kubernetes, PodApi};
 use orana_member::supervisor::Supervisor;
 use orana_sites::Sites;
 use orana_traffic::{Traffic, TrafficSettings};
@@ -81,6 +82,11 @@ impl RunningFeatures {
             sites,
             traffic,
         }
+    }
+
+    /// Follows the pods of `api`. Without one, the leader forgets the pods that it has.
+    pub(super) fn follow_pods(&self, api: Option<Arc<dyn PodApi>>, tasks: &Supervisor) {
+        Kubernetes::new(self.kernel.clone(), self.deployments.clone(), api).spawn_tasks(&self.system, tasks);
     }
 
     /// Adds the routes of all features. The kernel checks each request before its handler runs.

@@ -516,6 +516,11 @@ pub const KEYS: &[SettingKey] = &[
         field: SettingField::HttpUrl(|c| &mut c.prometheus),
     },
     SettingKey {
+        name: "kubernetes",
+        doc: "Kubeconfig of the cluster whose pods the server follows, or `in-cluster` for its own",
+        field: SettingField::OptionalPath(|c| &mut c.kubernetes),
+    },
+    SettingKey {
         name: "drain-apply-dubbo",
         doc: "Time that a Dubbo consumer needs to use a new list; a drain is safe after it",
         field: SettingField::Duration(|c| &mut c.drain_apply_dubbo, Duration::ZERO..=Duration::from_secs(3600)),

@@ -9,7 +9,7 @@ use orana_access::{Caller, ProtocolKind};
 use orana_api::findings::Finding;
 use orana_api::gates::{GetReadiness, Readiness};
 use orana_catalog::{Instance, ProbeOwner, Service, ServiceKind, View};
-use orana_core::Timestamp;
+use orana_core::{Revision, Timestamp};
 use orana_kernel::events::EventQuery;
 use orana_kernel::health_endpoint::{ProbeKind, health_probe};
 use orana_kernel::lookup::{may_read_details, parse_address};
@@ -22,11 +22,53 @@ use crate::Deployments;
 
 const MAX_REASONS: usize = 10;
 const MAX_PROBED_SIBLINGS: usize = 5;
-/// The default intervals at which clients poll, and so the longest time that a list takes to reach them.
-const EUREKA_POLL_TIME: Duration = Duration::from_secs(30);
+/// The default interval at which Eureka clients poll, and so the longest time that a list takes to reach them.
+pub const EUREKA_POLL_TIME: Duration = Duration::from_secs(30);
+/// The same for Nacos clients over HTTP.
 const NACOS_POLL_TIME: Duration = Duration::from_secs(10);
 
+/// How many consumers of some instances have a list with them.
+pub struct ConsumerProgress {
+    /// The number of consumers that the responding members know.
+    pub total: usize,
+    /// The number of those that have all lists.
+    pub notified: usize,
+    /// Whether further consumers are expected to reconnect.
+    pub has_missing_clients: bool,
+    /// The members whose consumers are unknown.
+    pub unresponsive_members: Vec<String>,
+    apply_time: Duration,
+    has_eureka_clients: bool,
+}
+
 impl Deployments {
+    /// Asks all members which consumers of these instances have lists that include the revision `needed`.
+    pub async fn consumer_progress(&self, found: &[(&Arc<Service>, &Instance)], needed: Revision) -> ConsumerProgress {
+        let services = Vec::from_iter(found.iter().map(|(service, _)| service.as_ref()));
+        let report = self.kernel.subscribers(services, needed).await;
+        let mut is_notified = BTreeMap::new();
+        let mut apply_time = Duration::ZERO;
+        for ((service, instance), subscribers) in found.iter().zip(&report.by_directory) {
+            for subscriber in subscribers.iter().filter(|one| one.subscribes_to(&service.id)) {
+                if subscriber.protocol == ProtocolKind::Eureka && !instance.may_be_in_eureka_lists() {
+                    continue;
+                }
+                *is_notified.entry(subscriber.client()).or_insert(true) &=
+                    subscriber.progress.includes(needed.min(service.revision));
+                apply_time = apply_time.max(self.apply_times.of(service, instance));
+            }
+        }
+        let mut subscribers = report.by_directory.iter().flatten();
+        ConsumerProgress {
+            total: is_notified.len(),
+            notified: is_notified.values().filter(|is_notified| **is_notified).count(),
+            has_missing_clients: report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero()),
+            apply_time,
+            has_eureka_clients: subscribers.any(|one| one.protocol == ProtocolKind::Eureka),
+            unresponsive_members: report.unresponsive_members,
+        }
+    }
+
     /// The gate fails open, so a listed instance may not be ready. A deployment must not drain its predecessor yet.
     async fn failing_probes(&self, caller: &Caller, view: &View, found: &[(&Arc<Service>, &Instance)]) -> Vec<String> {
         let mut probes = BTreeMap::new();
@@ -149,41 +191,22 @@ impl Deployments {
         let needed = request
             .revision
             .map_or(view.revision, |wanted| wanted.min(view.revision));
-        let services = Vec::from_iter(found.iter().map(|(service, _)| service.as_ref()));
-        let report = self.kernel.subscribers(services, needed).await;
-        let mut is_notified = BTreeMap::new();
-        let mut apply_time = Duration::ZERO;
-        for ((service, instance), subscribers) in found.iter().zip(&report.by_directory) {
-            let is_dubbo = service.kind == ServiceKind::Interface || instance.is_dubbo_application();
-            for subscriber in subscribers.iter().filter(|one| one.subscribes_to(&service.id)) {
-                if subscriber.protocol == ProtocolKind::Eureka && !instance.may_be_in_eureka_lists() {
-                    continue;
-                }
-                *is_notified.entry(subscriber.client()).or_insert(true) &=
-                    subscriber.progress.includes(needed.min(service.revision));
-                apply_time = apply_time.max(if is_dubbo {
-                    self.apply_times.dubbo
-                } else {
-                    self.apply_times.other
-                });
-            }
-        }
-        readiness.consumers = is_notified.len();
-        readiness.notified = is_notified.values().filter(|is_notified| **is_notified).count();
-        readiness.apply_ms = apply_time.as_millis() as u64;
-        if request.revision.is_none() && readiness.consumers > 0 {
-            let has_eureka = report
-                .by_directory
-                .iter()
-                .flatten()
-                .any(|one| one.protocol == ProtocolKind::Eureka);
-            let delivery_time = if has_eureka { EUREKA_POLL_TIME } else { NACOS_POLL_TIME };
+        let progress = self.consumer_progress(&found, needed).await;
+        readiness.consumers = progress.total;
+        readiness.notified = progress.notified;
+        readiness.apply_ms = progress.apply_time.as_millis() as u64;
+        if request.revision.is_none() && progress.total > 0 {
+            let delivery_time = if progress.has_eureka_clients {
+                EUREKA_POLL_TIME
+            } else {
+                NACOS_POLL_TIME
+            };
             readiness.is_settled = self
-                .is_unchanged_since(caller, &found, wall_time() - delivery_time - apply_time)
+                .is_unchanged_since(caller, &found, wall_time() - delivery_time - progress.apply_time)
                 .await;
         }
-        readiness.missing_clients = report.members_missing_clients.iter().any(|(_, delay)| !delay.is_zero());
-        readiness.unresponsive_members = report.unresponsive_members;
+        readiness.missing_clients = progress.has_missing_clients;
+        readiness.unresponsive_members = progress.unresponsive_members;
         Ok(readiness)
     }
 }

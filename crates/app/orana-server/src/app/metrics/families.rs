@@ -3,6 +3,8 @@
 use std::time::Instant;
 
 use orana_access::{AccessControl, ProtocolKind};
+use orana_api::processes::InstanceState;
+use orana_catalog::describe_health;
 use orana_catalog::{Catalog, ClientScope, ConfigId, Health};
 use orana_member::{DurationCounts, MemberHandle, wall_time};
 use prometheus_client::encoding::EncodeMetric;
@@ -17,17 +19,26 @@ use super::{MetricEntry, MetricsPage};
 use crate::app::adapters::ConnectedAdapters;
 
 /// The values of the label `health`: the states of an instance in the API.
-const HEALTH_LABELS: [&str; 6] = ["up", "starting", "suspect", "unhealthy", "disabled", "drained"];
+const HEALTH_LABELS: [&str; 7] = [
+    "up",
+    "starting",
+    "suspect",
+    "unhealthy",
+    "disabled",
+    "drained",
+    "terminating",
+];
 
 /// The position in [`HEALTH_LABELS`].
 fn health_position(health: &Health) -> usize {
-    match health {
-        Health::Up => 0,
-        Health::Starting(_) => 1,
-        Health::Suspect | Health::Disconnected | Health::Hidden => 2,
-        Health::Unhealthy(_) => 3,
-        Health::Disabled(_) => 4,
-        Health::Drained => 5,
+    match describe_health(health) {
+        InstanceState::Up => 0,
+        InstanceState::Starting => 1,
+        InstanceState::Suspect => 2,
+        InstanceState::Unhealthy => 3,
+        InstanceState::Disabled => 4,
+        InstanceState::Drained => 5,
+        InstanceState::Terminating => 6,
     }
 }
 
