@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use orana_access::Caller;
 use orana_api::events::{EventEntry, EventKind, EventList, EventOrigin, ListEvents};
+use orana_api::processes::Pod;
 use orana_api::{Side, TextList};
 use orana_core::{NamespaceId, percent};
 use orana_kernel::events::{EventQuery, StoredEvent};
@@ -43,6 +44,12 @@ fn describe_event(event: InstanceEvent) -> EventKind {
         InstanceEvent::Restored => EventKind::Restored,
         InstanceEvent::Disconnected => EventKind::Disconnected,
         InstanceEvent::Hidden => EventKind::Hidden,
+        InstanceEvent::PodNotReady => EventKind::PodNotReady,
+        InstanceEvent::PodTerminating => EventKind::PodTerminating,
+        InstanceEvent::PodGone => EventKind::PodGone,
+        InstanceEvent::PodInService => EventKind::PodInService,
+        InstanceEvent::PodOutOfMemory => EventKind::PodOutOfMemory,
+        InstanceEvent::PodEvicted => EventKind::PodEvicted,
     }
 }
 
@@ -68,6 +75,10 @@ pub(crate) fn describe(entry: &StoredEvent<String>) -> EventEntry {
         } else {
             Side::Provider
         },
+        pod: entry
+            .pod
+            .clone()
+            .map(|[name, workload, node]| Pod { name, workload, node }),
         user,
         protocol,
         client,

@@ -122,7 +122,9 @@ impl Diagnostics {
         );
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
-        problems.extend(crate::webhooks::failing_webhooks(&self.kernel.records(caller)));
+        let records = self.kernel.records(caller);
+        problems.extend(orana_kubernetes::api_problems(&records, caller));
+        problems.extend(crate::webhooks::failing_webhooks(&records));
         if !caller.is_guest() && self.features.accounts.needs_setup() {
             let member = self.kernel.members().own_name();
             problems.push(Finding::NoAdministrator { member }.into());

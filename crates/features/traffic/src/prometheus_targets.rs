@@ -92,6 +92,7 @@ fn better_state(one: Option<InstanceState>, other: Option<InstanceState>) -> Opt
         InstanceState::Unhealthy => 3,
         InstanceState::Disabled => 4,
         InstanceState::Drained => 5,
+        InstanceState::Terminating => 6,
     })
 }
 

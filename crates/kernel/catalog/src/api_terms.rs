@@ -6,6 +6,7 @@ use orana_api::status::ProvisionalChanges;
 use orana_api::{Protocol, cluster};
 use orana_member::membership::MemberRole;
 use orana_member::{MemberHandle, StateCheck, wall_time};
+use orana_state::pod::PodPhase;
 
 use crate::instance::Health;
 
@@ -60,5 +61,12 @@ pub fn describe_health(health: &Health) -> InstanceState {
         Health::Unhealthy(_) => InstanceState::Unhealthy,
         Health::Disabled(_) => InstanceState::Disabled,
         Health::Drained => InstanceState::Drained,
+        Health::Pod { is_listed: true, .. } => InstanceState::Suspect,
+        Health::Pod { phase, .. } if phase.is_ending() => InstanceState::Terminating,
+        Health::Pod {
+            phase: PodPhase::Failing,
+            ..
+        } => InstanceState::Unhealthy,
+        Health::Pod { .. } => InstanceState::Starting,
     }
 }

@@ -8,6 +8,7 @@ use orana_api::findings::Finding;
 use orana_catalog::{DisabledCause, Health, Instance, ProbeOwner, Service, StartPhase, UnhealthyCause};
 use orana_core::Timestamp;
 use orana_state::AccountId;
+use orana_state::pod::PodPhase;
 
 use crate::Kernel;
 
@@ -30,6 +31,12 @@ pub fn why_not_serving(instance: &Instance) -> Option<Finding> {
             user: by.to_string(),
         },
         Health::Disabled(DisabledCause::ZeroWeight { .. }) => Finding::ZeroWeight { address: address() },
+        Health::Pod { phase, .. } if phase.is_ending() => Finding::PodTerminating { address: address() },
+        Health::Pod {
+            phase: PodPhase::Failing,
+            ..
+        } => Finding::PodNotReady { address: address() },
+        Health::Pod { .. } => Finding::Starting { address: address() },
         Health::Drained => Finding::Drained {
             address: address(),
             reason: None,

@@ -3,6 +3,7 @@
 use orana_core::{NamespaceId, Revision, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::processes::Pod;
 use crate::{ExportFormat, ListOptions, ListRequest, Page, PointInTime, Side};
 
 /// What has happened to an instance.
@@ -34,6 +35,18 @@ pub enum EventKind {
     Disconnected,
     /// It is out of the lists until its client returns.
     Hidden,
+    /// Its pod is starting, or fails its readiness probe.
+    PodNotReady,
+    /// Its pod is being stopped.
+    PodTerminating,
+    /// Its pod was deleted, or has finished.
+    PodGone,
+    /// Its pod no longer keeps it out of the lists.
+    PodInService,
+    /// A container of its pod was killed for exceeding its memory limit.
+    PodOutOfMemory,
+    /// Its pod was evicted.
+    PodEvicted,
 }
 display_as_name!(EventKind);
 
@@ -76,6 +89,9 @@ pub struct EventEntry {
     pub service_id: String,
     /// Provider or consumer.
     pub side: Side,
+    /// The Kubernetes pod of the instance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod: Option<Pod>,
     /// The user that has caused the event.
     pub user: Option<String>,
     /// The protocol of that client.

@@ -150,6 +150,10 @@ findings! {
     Warning WebhookFailing of Other(webhook) { webhook: String, reason: String }
     /// The link to another site is down. The caller may not see its `reason`.
     Warning SiteLinkDown of Other(site) { site: String, reason: Option<String> }
+    /// The leader cannot list or watch Kubernetes pods. The caller may not see the `reason`.
+    Warning PodWatchFailing { reason: Option<String> }
+    /// The leader cannot open the readiness gates of pods. The caller may not see the `reason`.
+    Warning PodGateFailing { reason: Option<String> }
     /// A stored record cannot be decoded.
     Warning Undecodable of Other(record) { record: String, reason: String }
 
@@ -211,6 +215,15 @@ findings! {
     Warning GateTimedOut of Service(service) { service: String, address: String, instances: usize }
     /// For more than five minutes, an instance has been disabled by an override that was set for an earlier process.
     Warning InheritedDisable of Service(service) { service: String, address: String, instances: usize }
+    /// The pods of a `workload` sleep for fewer `seconds` before SIGTERM than the consumers of a service need to drop them.
+    Warning ShortPreStopSleep of Service(service) {
+        service: String,
+        workload: String,
+        container: String,
+        seconds: u64,
+        needed_seconds: u64,
+        grace_seconds: u64,
+    }
     /// A member cannot connect to some instances of a service, although it has `reached` others.
     Critical InstancesUnreachable of Service(service) { service: String, addresses: Vec<String>, reached: usize }
     /// A member has connected to each of the instances that it has tried.
@@ -230,6 +243,12 @@ findings! {
     Warning ReportedDown { address: String }
     /// An instance fails its health check.
     Warning FailedCheck { address: String }
+    /// The pod of an instance fails its readiness probe.
+    Warning PodNotReady { address: String }
+    /// A container of a `pod` was killed for exceeding its memory limit.
+    Warning PodOutOfMemory { pod: String }
+    /// A `pod` was evicted from its `node`.
+    Warning PodEvicted { pod: String, node: String }
     /// The last instance of a service stopped without deregistering. So many `instances` did at about that time.
     Warning LastInstanceCrashed { address: String, instances: usize }
     /// The service has reached its protect threshold, so Nacos clients still call so many unhealthy `instances`.
@@ -242,6 +261,8 @@ findings! {
     Info ZeroWeight { address: String }
     /// An instance is not ready yet.
     Info Starting { address: String }
+    /// The pod of an instance is terminating or gone.
+    Info PodTerminating { address: String }
 
     // Configs and rules
 

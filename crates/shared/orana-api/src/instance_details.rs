@@ -106,6 +106,16 @@ pub enum StateCause {
     ZeroWeight,
     /// A drain hides it.
     Drained,
+    /// Its pod has not passed its readiness probe yet.
+    PodStarting,
+    /// Its pod fails its readiness probe.
+    PodFailing,
+    /// Its pod is being stopped.
+    PodTerminating,
+    /// Its pod was deleted, or has finished.
+    PodGone,
+    /// Its pod is unready, terminating or gone. It stays listed, because too few others are serving.
+    PodNeeded,
 }
 display_as_name!(StateCause);
 

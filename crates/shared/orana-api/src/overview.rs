@@ -146,7 +146,7 @@ pub struct SearchHit {
     /// The id of the service of a method or an instance.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service: Option<String>,
-    /// The matching metadata of an instance, or the application at an address.
+    /// The matching metadata of an instance, or the application or the pod at an address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub detail: Option<String>,
 }

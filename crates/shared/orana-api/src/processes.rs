@@ -23,10 +23,24 @@ pub enum InstanceState {
     Disabled,
     /// An operator has taken its address out of all lists.
     Drained,
-    /// It missed its heartbeats, but self-preservation keeps it listed.
+    /// It may be gone or unready, but stays listed because of self-preservation, or because too few others are serving.
     Suspect,
+    /// Its Kubernetes pod is terminating or gone, so it is in no list.
+    Terminating,
 }
 display_as_name!(InstanceState);
+
+/// The Kubernetes pod of an instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct Pod {
+    /// `NAMESPACE/NAME`, with its namespace in Kubernetes.
+    pub name: String,
+    /// `KIND/NAME` of its controller, such as `Deployment/shop`; empty if it has none.
+    pub workload: String,
+    /// The name of its node.
+    pub node: String,
+}
 
 /// One address of one service, or a registered consumer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -52,6 +66,9 @@ pub struct Process {
     pub zone: Option<String>,
     /// The other site at which it is registered; `null` for an instance of this site.
     pub site: Option<String>,
+    /// Its Kubernetes pod, if the server follows pods.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pod: Option<Pod>,
     /// Its port with TLS.
     pub tls_port: Option<u16>,
     /// Dubbo's parameter `dubbo.tag`.

@@ -34,6 +34,16 @@ site_link_down = The link to site { $site } is down.
         [none] {""}
        *[other] Reason: { $reason }.
     } `orana sites` shows how long its instances stay, and `orana site update` changes the link.
+pod_watch_failing = Orana cannot watch the pods in Kubernetes.
+    .advice = { $reason ->
+        [none] {""}
+       *[other] Reason: { $reason }.
+    } No further instance is hidden because of its pod, and unready pods are listed again after a minute. New pods with Orana's readiness gate stay unready. Check the API server, and that Orana may list and watch pods.
+pod_gate_failing = Orana cannot open the readiness gates of pods, so their rolling updates are waiting.
+    .advice = { $reason ->
+        [none] {""}
+       *[other] Reason: { $reason }.
+    } Orana needs the permission to patch `pods/status`. With the Helm chart, set `kubernetes.readinessGate=true`.
 undecodable = The record { $record } cannot be read.
     .advice = It is corrupted, or a newer version has written it.
 
@@ -106,6 +116,8 @@ inherited_disable = { $address } of { $service } is still disabled by an overrid
         [1] {""}
        *[other] { $instances } instances are affected.
     }
+short_pre_stop_sleep = Calls to { $service } can fail when a pod of { $workload } stops.
+    .advice = Its consumers need { $needed_seconds } s to drop a pod, but the pod gets SIGTERM after { $seconds } s. Add `lifecycle: {"{"}preStop: {"{"}sleep: {"{"}seconds: { $needed_seconds }{"}}}"}` to the container { $container }, and `terminationGracePeriodSeconds: { $grace_seconds }` to the pod.
 instances_unreachable = { $service } is not reachable at { $addresses }.
     .advice = This member connects to { $reached ->
         [one] 1 other instance
@@ -125,6 +137,9 @@ missed_heartbeats = { $address } has stopped sending heartbeats.
 disconnected = { $address } has lost its connection to the registry.
 reported_down = { $address } reports that it is down.
 failed_check = { $address } is failing its health check.
+pod_not_ready = The pod at { $address } is failing its readiness probe.
+pod_out_of_memory = A container of the pod { $pod } ran out of memory and was killed.
+pod_evicted = The pod { $pod } was evicted from the node { $node }.
 last_instance_crashed = Its last instance, { $address }, stopped without deregistering.
 protect_threshold_reached = The service has reached its protect threshold, so Nacos clients still call { $instances ->
         [one] 1 unhealthy instance.
@@ -135,6 +150,7 @@ disabled_by_client = { $address } has registered itself as disabled or out of se
 disabled_by_operator = { $address } was disabled by { $user }.
 zero_weight = { $address } has the weight 0.
 starting = { $address } is still starting.
+pod_terminating = The pod at { $address } is terminating or gone.
 
 ## Configs and rules
 

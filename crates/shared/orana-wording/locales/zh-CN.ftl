@@ -34,6 +34,16 @@ site_link_down = 与站点 { $site } 的连接已中断。
         [none] {""}
        *[other] 原因：{ $reason }。
     }`orana sites` 会显示其实例还能保留多久；`orana site update` 可修改连接。
+pod_watch_failing = Orana 无法监听 Kubernetes 中的 Pod。
+    .advice = { $reason ->
+        [none] {""}
+       *[other] 原因：{ $reason }。
+    }不会再有实例因其 Pod 而被隐藏，未就绪的 Pod 会在一分钟后回到列表。带有 Orana 就绪门控的新 Pod 会保持未就绪。请检查 API 服务器，并确认 Orana 有权 list 和 watch Pod。
+pod_gate_failing = Orana 无法打开 Pod 的就绪门控，因此滚动更新正在等待。
+    .advice = { $reason ->
+        [none] {""}
+       *[other] 原因：{ $reason }。
+    }Orana 需要 patch `pods/status` 的权限。使用 Helm chart 时，请设置 `kubernetes.readinessGate=true`。
 undecodable = 无法读取记录 { $record }。
     .advice = 此记录已损坏，或由更新的版本写入。
 
@@ -97,6 +107,8 @@ inherited_disable = { $service } 的 { $address } 仍被针对之前进程的设
         [1] {""}
        *[other] 共有 { $instances } 个实例受影响。
     }
+short_pre_stop_sleep = { $workload } 的 Pod 停止时，对 { $service } 的调用可能失败。
+    .advice = 其消费者需要 { $needed_seconds } 秒才能移除一个 Pod，但 Pod 在 { $seconds } 秒后就会收到 SIGTERM。请为容器 { $container } 添加 `lifecycle: {"{"}preStop: {"{"}sleep: {"{"}seconds: { $needed_seconds }{"}}}"}`，并为 Pod 添加 `terminationGracePeriodSeconds: { $grace_seconds }`。
 instances_unreachable = 无法通过 { $addresses } 访问 { $service }。
     .advice = 本节点可以连接其他 { $reached } 个实例。请检查应用注册的地址、监听的地址以及防火墙。
 instances_reachable = 本节点可以连接所尝试的 { $service } 的全部 { $reached } 个实例。
@@ -110,6 +122,9 @@ missed_heartbeats = { $address } 已停止续约。
 disconnected = { $address } 与注册中心的连接已断开。
 reported_down = { $address } 上报自身不可用。
 failed_check = { $address } 未通过健康检查。
+pod_not_ready = { $address } 所在的 Pod 未通过就绪探测。
+pod_out_of_memory = Pod { $pod } 的一个容器因内存不足被终止。
+pod_evicted = Pod { $pod } 已被从节点 { $node } 驱逐。
 last_instance_crashed = 其最后一个实例 { $address } 未注销即停止。
 protect_threshold_reached = 服务已达到保护阈值，因此 Nacos 客户端仍会调用 { $instances } 个不健康的实例。
     .advice = 排空或禁用实例即可停止对它的调用。
@@ -117,6 +132,7 @@ disabled_by_client = { $address } 将自身注册为禁用或停止服务。
 disabled_by_operator = { $address } 已被 { $user } 禁用。
 zero_weight = { $address } 的权重为 0。
 starting = { $address } 仍在启动。
+pod_terminating = { $address } 所在的 Pod 正在终止或已不存在。
 
 ## Configs and rules
 

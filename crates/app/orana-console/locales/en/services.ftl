@@ -159,6 +159,7 @@ services-instance-up = Serving
 services-instance-starting = Starting
 services-instance-unhealthy = Unhealthy
 services-instance-disabled = Disabled
+services-instance-terminating = Terminating
 services-instance-drained = Drained
 services-instance-suspect = Missed heartbeats
 services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>by a rule</small>

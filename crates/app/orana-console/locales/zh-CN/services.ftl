@@ -129,6 +129,7 @@ services-instance-up = 可用
 services-instance-starting = 启动中
 services-instance-unhealthy = 不健康
 services-instance-disabled = 已下线
+services-instance-terminating = 终止中
 services-instance-drained = 已摘流
 services-instance-suspect = 心跳超时
 services-weight-rule = <span class="muted">{ $registered } →</span> <b>{ $effective }</b> <small>由规则决定</small>

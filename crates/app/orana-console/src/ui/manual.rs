@@ -67,6 +67,7 @@ fn page_of(kind: Kind) -> &'static str {
         Kind::Blocked | Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "guides/governance.md",
         Kind::StrayNamespace => "guides/namespaces.md",
         Kind::Drained | Kind::GateTimedOut | Kind::InheritedDisable => "guides/deployments.md",
+        Kind::PodWatchFailing | Kind::PodGateFailing | Kind::ShortPreStopSleep => "guides/kubernetes-pods.md",
         Kind::CanaryRelease => "guides/canary-releases.md",
         Kind::RolloutPaused | Kind::RolloutRolledBack | Kind::CanaryNotRecovered => "guides/rollouts.md",
         _ => "operate/incidents.md",

@@ -26,13 +26,15 @@ use super::{describe, is_crash};
 use crate::Diagnostics;
 
 const DRAIN_EVENTS: [InstanceEvent; 2] = [InstanceEvent::Drained, InstanceEvent::Restored];
-const TROUBLE_EVENTS: [InstanceEvent; 6] = [
+const TROUBLE_EVENTS: [InstanceEvent; 8] = [
     InstanceEvent::Closed,
     InstanceEvent::Expired,
     InstanceEvent::SelfPreservation,
     InstanceEvent::MissedHeartbeats,
     InstanceEvent::Disconnected,
     InstanceEvent::Hidden,
+    InstanceEvent::PodOutOfMemory,
+    InstanceEvent::PodEvicted,
 ];
 
 /// `None` for what changes nothing that clients see, such as a login or an export.
@@ -68,6 +70,7 @@ fn of_instance(entry: EventEntry) -> TimelineEvent {
         _ if entry.side == Side::Consumer || entry.origin == EventOrigin::OtherSite => Severity::Info,
         _ if is_crash(&entry) => Severity::Critical,
         EventKind::SelfPreservation | EventKind::MissedHeartbeats | EventKind::Disconnected => Severity::Warning,
+        EventKind::PodOutOfMemory | EventKind::PodEvicted => Severity::Warning,
         _ => Severity::Info,
     };
     let origin = match entry.origin {
@@ -75,6 +78,11 @@ fn of_instance(entry: EventEntry) -> TimelineEvent {
         EventOrigin::Provisional => " (provisional)",
         EventOrigin::OtherSite => " (other site)",
     };
+    let in_pod = entry
+        .pod
+        .as_ref()
+        .map(|pod| format!(" in the pod {}", pod.name))
+        .unwrap_or_default();
     let EventEntry {
         event,
         side,
@@ -89,7 +97,7 @@ fn of_instance(entry: EventEntry) -> TimelineEvent {
             _ => EventType::Instance,
         },
         severity,
-        summary: format!("{event}{origin}: {side} {address} of {service_id}"),
+        summary: format!("{event}{origin}: {side} {address} of {service_id}{in_pod}"),
         instance: Some(entry),
         change: None,
         member: None,

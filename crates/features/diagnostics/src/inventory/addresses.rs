@@ -48,7 +48,13 @@ impl Diagnostics {
                 let lease = instance.primary().lease;
                 let remaining = lease.and_then(|lease| self.kernel.lease_remaining(lease));
                 AddressRegistration {
-                    process: describe_process(instance, *side, service_health.disabling_rule(instance), now),
+                    process: describe_process(
+                        view.records(),
+                        instance,
+                        *side,
+                        service_health.disabling_rule(instance),
+                        now,
+                    ),
                     service: service_health.service.id.to_string(),
                     namespace: service_health.service.id.namespace.clone(),
                     expires_in_ms: remaining.map(|time| time.as_millis() as u64),

@@ -258,7 +258,7 @@ impl Diagnostics {
             processes.sort_by_cached_key(|(namespace, _, instance)| {
                 (*namespace, instance.address.to_string(), instance.process_id())
             });
-            let now = wall_time();
+            let (now, records) = (wall_time(), this.kernel.records(caller));
             let selected = this
                 .kernel
                 .pages(&request)
@@ -268,7 +268,7 @@ impl Diagnostics {
                         .filter(|service_health| service_health.service.id.namespace == **namespace);
                     let rule = of_namespace.find_map(|service_health| service_health.disabling_rule(instance));
                     ApplicationInstance {
-                        process: describe_process(instance, *side, rule, now),
+                        process: describe_process(&records, instance, *side, rule, now),
                         namespace: NamespaceId::from_stored(namespace),
                         calls: rates.of(&instance.address.to_string()),
                     }

@@ -12,6 +12,7 @@ use orana_kernel::masking::{is_secret_entry, sees_service_secrets};
 use orana_member::wall_time;
 use orana_state::InstanceRecord;
 use orana_state::gate::HoldReason;
+use orana_state::pod::PodPhase;
 use orana_state::setting::{CheckMethod, HealthCheck, OverrideStatus};
 use orana_state::status::InstanceFacts;
 use orana_transport::ApiResult;
@@ -84,6 +85,13 @@ fn cause_of(health: &Health, is_disabled_by_rule: bool) -> Option<StateCause> {
         Health::Disabled(DisabledCause::Operator { .. }) => StateCause::DisabledByOperator,
         Health::Disabled(DisabledCause::ZeroWeight { .. }) => StateCause::ZeroWeight,
         Health::Drained => StateCause::Drained,
+        Health::Pod { is_listed: true, .. } => StateCause::PodNeeded,
+        Health::Pod { phase, .. } => match phase {
+            PodPhase::Failing => StateCause::PodFailing,
+            PodPhase::Terminating { .. } | PodPhase::Stranded => StateCause::PodTerminating,
+            PodPhase::Gone => StateCause::PodGone,
+            PodPhase::Starting | PodPhase::Ready | PodPhase::Unknown => StateCause::PodStarting,
+        },
     })
 }
 
@@ -181,7 +189,7 @@ impl Diagnostics {
         let others = fewest_replacements(&service, provider, &others);
         let weight_of_others: f64 = others.iter().map(|other| other.record().weight).sum();
         Ok(InstanceDetails {
-            process: describe_process(provider, Side::Provider, rule, now),
+            process: describe_process(view.records(), provider, Side::Provider, rule, now),
             service: service.id.to_string(),
             namespace: service.id.namespace.clone(),
             cause,

@@ -11,7 +11,7 @@ use orana_api::services::{
     ServiceInstanceList,
 };
 use orana_api::{Side, TextList, message};
-use orana_catalog::{Instance, Service};
+use orana_catalog::{Instance, Records, Service};
 use orana_core::Timestamp;
 use orana_deployments::OverriddenInstance;
 use orana_kernel::Blocking;
@@ -32,6 +32,7 @@ const COMPARED_INSTANCES: RangeInclusive<usize> = 2..=8;
 /// These differ between all processes.
 const UNCOMPARED_PARAMETERS: [&str; 2] = ["pid", "timestamp"];
 fn describe(
+    records: &Records,
     service: &Service,
     provider: &Instance,
     disabling_rule: Option<&str>,
@@ -40,7 +41,7 @@ fn describe(
     now: Timestamp,
 ) -> ServiceInstance {
     ServiceInstance {
-        process: describe_process(provider, Side::Provider, disabling_rule, now),
+        process: describe_process(records, provider, Side::Provider, disabling_rule, now),
         called_address: service.called_address(provider).to_string(),
         namespace: service.id.namespace.clone(),
         parameters: parameters(service, provider, sees_service_secrets(caller, service)),
@@ -82,7 +83,12 @@ impl Diagnostics {
         self.run_job(caller, move |this, caller| {
             let words = SearchWords::new(request.q.as_deref());
             let mut providers: Vec<&Instance> = service_health.service.providers().collect();
-            providers.retain(|provider| words.occur_in(&format!("{} {}", provider.address, provider.application())));
+            let records = this.kernel.records(caller);
+            providers.retain(|provider| {
+                let pod = || records.pod_identity_of(provider).unwrap_or_default();
+                words.is_empty()
+                    || words.occur_in(&format!("{} {} {}", provider.address, provider.application(), pod()))
+            });
             providers.sort_by_cached_key(|provider| {
                 let is_serving = provider.is_serving() && service_health.disabling_rule(provider).is_none();
                 (is_serving, provider.address.host.len(), provider.address.to_string())
@@ -90,7 +96,7 @@ impl Diagnostics {
             let now = wall_time();
             let selected = this.kernel.pages(&request).describing(&providers, |provider| {
                 let rule = service_health.disabling_rule(provider);
-                describe(&service_health.service, provider, rule, caller, &rates, now)
+                describe(&records, &service_health.service, provider, rule, caller, &rates, now)
             })?;
             Ok(ServiceInstanceList {
                 page: selected.page,
@@ -175,12 +181,28 @@ impl Diagnostics {
             let health = self.service_health(caller, &view, current).await?;
             if let Ok(changed) = provider_at(&health.service, &address) {
                 let rule = health.disabling_rule(changed);
-                return Ok(describe(&health.service, changed, rule, caller, &rates, wall_time()));
+                return Ok(describe(
+                    view.records(),
+                    &health.service,
+                    changed,
+                    rule,
+                    caller,
+                    &rates,
+                    wall_time(),
+                ));
             }
         }
         // The instance has deregistered in the meantime. The change applies when it returns, so this is not an error.
         let changed = view.with_current_setting(&owner_of(&service, &provider), &provider);
-        Ok(describe(&service, &changed, None, caller, &rates, wall_time()))
+        Ok(describe(
+            view.records(),
+            &service,
+            &changed,
+            None,
+            caller,
+            &rates,
+            wall_time(),
+        ))
     }
 
     async fn find_service_health(

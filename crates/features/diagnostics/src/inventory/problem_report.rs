@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use orana_access::Caller;
 use orana_api::configs::RuleState;
 use orana_api::events::EventEntry;
-use orana_api::findings::{FindingKind, ReportedFinding, Severity};
+use orana_api::findings::{Finding, FindingKind, ReportedFinding, Severity};
 use orana_api::problems::{ListProblems, ProblemList};
 use orana_api::services::ServiceState;
 use orana_catalog::{ConfigId, Records, Service, View};
 use orana_configs::{find_rules, open_canary_releases, stopped_rollouts};
 use orana_core::{NamespaceId, Timestamp};
-use orana_deployments::visible_drains;
+use orana_deployments::{ApplyTimes, visible_drains};
 use orana_kernel::Blocking;
 use orana_kernel::events::{EventQuery, REMOVALS, StoredEvent};
 use orana_kernel::fair_share::{Charge, truncate_each, truncate_fairly};
@@ -33,7 +33,10 @@ use crate::clients::ClientSurvey;
 use crate::{Diagnostics, events};
 
 /// The events after which an instance is not serving.
-const DEPARTURES: [InstanceEvent; 8] = [
+const DEPARTURES: [InstanceEvent; 11] = [
+    InstanceEvent::PodNotReady,
+    InstanceEvent::PodTerminating,
+    InstanceEvent::PodGone,
     InstanceEvent::Removed,
     InstanceEvent::Closed,
     InstanceEvent::Expired,
@@ -44,7 +47,9 @@ const DEPARTURES: [InstanceEvent; 8] = [
     InstanceEvent::Hidden,
 ];
 /// These have their own query, so that the deregistrations of a deployment cannot displace them.
-const LOSSES: [InstanceEvent; 4] = [
+const LOSSES: [InstanceEvent; 6] = [
+    InstanceEvent::PodOutOfMemory,
+    InstanceEvent::PodEvicted,
     InstanceEvent::Closed,
     InstanceEvent::Expired,
     InstanceEvent::Disconnected,
@@ -171,6 +176,30 @@ fn recent_losses(now: Timestamp) -> EventQuery {
     }
 }
 
+/// One problem for each workload, with the service that needs the longest sleep.
+fn short_sleeps(records: &Records, services: &[Arc<ServiceHealth>], apply_times: ApplyTimes) -> Vec<ReportedFinding> {
+    let mut by_workload = BTreeMap::new();
+    for health in services.iter().filter(|health| health.consumers > 0) {
+        let namespace = &health.service.id.namespace;
+        if let Some(finding) = orana_kubernetes::short_sleep(records, &health.service, &health.subscribers, apply_times)
+            && let Finding::ShortPreStopSleep {
+                workload,
+                needed_seconds,
+                ..
+            } = &finding
+        {
+            let of_workload: &mut BTreeMap<_, _> = by_workload.entry((namespace, workload.clone())).or_default();
+            of_workload
+                .entry(*needed_seconds)
+                .or_insert(ReportedFinding::new(finding, namespace));
+        }
+    }
+    by_workload
+        .into_values()
+        .filter_map(|of_workload| of_workload.into_values().next_back())
+        .collect()
+}
+
 /// A cause names an instance, which an ACL can hide. So do some problems.
 fn hide_protected_causes(problems: &mut Vec<ReportedFinding>, services: &[Arc<ServiceHealth>], caller: &Caller) {
     let protected = services.iter().filter(|one| !may_read_details(&one.service, caller));
@@ -183,7 +212,10 @@ fn hide_protected_causes(problems: &mut Vec<ReportedFinding>, services: &[Arc<Se
         !(is_protected
             && matches!(
                 problem.kind(),
-                FindingKind::GateTimedOut | FindingKind::InheritedDisable | FindingKind::UnreadableEntry
+                FindingKind::GateTimedOut
+                    | FindingKind::InheritedDisable
+                    | FindingKind::ShortPreStopSleep
+                    | FindingKind::UnreadableEntry
             ))
     });
 }
@@ -359,6 +391,7 @@ impl Diagnostics {
                 of_accounts,
                 of_server,
                 of_clients,
+                of_workloads: short_sleeps(records, &services, this.features.deployments.apply_times()),
                 awaited,
                 error_jumps,
                 canary_releases: open_canary_releases(&view, namespace),

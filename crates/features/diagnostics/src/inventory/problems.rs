@@ -24,12 +24,13 @@ use orana_kernel::fair_share::truncate_each;
 use orana_kernel::findings::reasons_for_absence;
 use orana_state::Address;
 use orana_state::audit::AuditEntry;
+use orana_state::pod::PodPhase;
 use orana_state::setting::INHERITED_DISABLE_TIME;
 use orana_traffic::ErrorJump;
 use orana_wording::summarize;
 use ring::digest;
 
-use self::losses::{Crashes, of_reconnects};
+use self::losses::{Crashes, of_reconnects, pod_cause};
 use super::service_health::ServiceHealth;
 
 pub(crate) use self::accounts::ProblemAccounts;
@@ -64,6 +65,8 @@ pub(super) struct ProblemSources<'a> {
     pub(super) removals: Vec<EventEntry>,
     /// Those that a survey of the clients has found, and stray namespaces.
     pub(super) of_clients: Vec<ReportedFinding>,
+    /// Those of the manifests of Kubernetes workloads.
+    pub(super) of_workloads: Vec<ReportedFinding>,
     /// Those of the removed services for which the survey has found subscribers.
     pub(super) awaited: Vec<ReportedFinding>,
     /// Those of accounts whose clients do not get past the login.
@@ -123,7 +126,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<ReportedFindin
     let expiries = of_expiries(sources, &explained);
     let is_deploying = |drain: &Drain| drain.until_exit && sources.now < drain.at + STOP_PERIOD;
     let drains = sources.drains.iter().filter(|drain| !is_deploying(drain));
-    let kinds: [Vec<ReportedFinding>; 18] = [
+    let kinds: [Vec<ReportedFinding>; 19] = [
         faults,
         sources.of_accounts.clone(),
         failing,
@@ -147,6 +150,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<ReportedFindin
         sources.rollouts.iter().map(of_rollout).collect(),
         expiries,
         sources.rules.iter().filter_map(of_rule).collect(),
+        sources.of_workloads.clone(),
         drains.map(of_drain).collect(),
         sources.canary_releases.iter().map(of_canary_release).collect(),
         hint,
@@ -281,7 +285,11 @@ pub(super) fn crashed_service_ids(sources: &ProblemSources<'_>, records: &Record
 /// A service that nobody calls may be drained or starting, as it is during a deployment.
 fn is_out_on_purpose(health: &ServiceHealth, now: Timestamp) -> bool {
     let mut providers = health.service.providers();
-    health.consumers == 0 && providers.all(|one| matches!(one.health(now), Health::Starting(_) | Health::Drained))
+    let is_intended = |one: &Instance| match one.health(now) {
+        Health::Pod { phase, .. } => phase != PodPhase::Failing,
+        other => matches!(other, Health::Starting(_) | Health::Drained),
+    };
+    health.consumers == 0 && providers.all(is_intended)
 }
 
 /// `rule` is the one that blocks the most consumers of the service.
@@ -307,6 +315,9 @@ fn of_blocking_rule(id: &ServiceId, rule: BlockingRule) -> ReportedFinding {
 /// The problem of a service whose instances are not all serving, with their reasons and the time of the last departure.
 fn of_absences(finding: Finding, service: &Service, sources: &ProblemSources<'_>) -> ReportedFinding {
     let mut causes = reasons_for_absence(service.providers());
+    let absent = service.providers().filter(|one| !one.is_serving());
+    let mut outages = absent.filter_map(|one| one.setting.as_ref()?.pod.as_ref());
+    causes.extend(outages.find_map(|binding| pod_cause(&sources.crashes, &binding.pod.name, sources.now)));
     let still_called = sources.listed_as_healthy.get(&service.id);
     causes.extend(still_called.map(|&instances| Finding::ProtectThresholdReached { instances }));
     ReportedFinding {
@@ -597,6 +608,7 @@ mod tests {
 
     fn expiry(address: &str, side: Side, event: EventKind) -> EventEntry {
         EventEntry {
+            pod: None,
             revision: Revision(1),
             at: Timestamp::from_millis(1),
             event,

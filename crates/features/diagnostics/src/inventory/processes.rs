@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use orana_api::processes::{Consumer, InstanceState, ListState, Process, Registration};
+use orana_api::processes::{Consumer, InstanceState, ListState, Pod, Process, Registration};
 use orana_api::{MASK, Protocol, Side};
-use orana_catalog::{DisabledCause, Health, Instance, Service, describe_health, describe_protocol_kind};
+use orana_catalog::{DisabledCause, Health, Instance, Records, Service, describe_health, describe_protocol_kind};
 use orana_core::{NamespaceId, Timestamp};
 use orana_kernel::masking::is_secret_entry;
 use orana_state::ClientProtocol;
@@ -26,6 +26,7 @@ fn unless_empty(text: &str) -> Option<String> {
 
 /// `disabling_rule` is the override that disables the instance for all consumers.
 pub(super) fn describe_process(
+    records: &Records,
     instance: &Instance,
     side: Side,
     disabling_rule: Option<&str>,
@@ -51,6 +52,11 @@ pub(super) fn describe_process(
         weight: (side == Side::Provider).then(|| record.weight / instance.weight_unit()),
         zone: record.zone,
         site: instance.site(),
+        pod: records.pod_identity_of(instance).map(|pod| Pod {
+            name: pod.name,
+            workload: pod.workload,
+            node: pod.node,
+        }),
         tls_port: record.tls_port,
         tag: url.parameter("dubbo.tag").map(str::to_owned),
         state: describe_health(&health),

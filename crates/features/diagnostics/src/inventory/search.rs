@@ -1,4 +1,4 @@
-//! The search over everything: addresses, applications, services, methods, metadata and configurations.
+//! The search over everything: addresses, applications, services, methods, pods, metadata and configurations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -123,6 +123,27 @@ fn metadata_hits(service: &Service, key: &str, value: &str) -> Vec<SearchHit> {
     found.take(MAX_HITS).collect()
 }
 
+/// The addresses whose pod, workload or node has the words. A process has one hit, however many services it provides.
+fn pod_hits(view: &View, services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
+    let deadline = Instant::now() + DECODING_TIME;
+    let words = SearchWords::new(Some(text));
+    let mut hosts = BTreeSet::new();
+    let searched = services
+        .iter()
+        .take_while(|_| view.records().has_pods() && Instant::now() < deadline);
+    let instances = searched.flat_map(|service| service.instances.iter());
+    let hits = instances
+        .filter(|one| hosts.insert(&one.address.host))
+        .filter_map(|instance| {
+            let pod = view.records().pod_identity_of(instance)?.to_string();
+            words.occur_in(&pod).then(|| SearchHit {
+                detail: Some(pod),
+                ..hit(SearchHitKind::Address, instance.address.host.to_string())
+            })
+        });
+    hits.take(MAX_HITS).collect()
+}
+
 /// Metadata for a text `KEY=VALUE`, and otherwise methods.
 fn detail_hits(view: &View, services: &[Arc<Service>], text: &str) -> Vec<SearchHit> {
     let deadline = Instant::now() + DECODING_TIME;
@@ -190,7 +211,9 @@ impl Diagnostics {
         }
 
         let revision = view.revision;
-        let details = self.run_job(caller, move |_, _| Ok(detail_hits(&view, &readable, &text)));
+        let details = self.run_job(caller, move |_, _| {
+            Ok([pod_hits(&view, &readable, &text), detail_hits(&view, &readable, &text)].concat())
+        });
         hits.extend(details.await?);
         Ok(SearchResult {
             revision,

@@ -5,6 +5,7 @@ use std::fmt;
 
 use orana_core::Timestamp;
 use orana_state::gate::HoldReason;
+use orana_state::pod::PodPhase;
 use orana_state::setting::StatusOverride;
 use orana_state::status::{NotServingReason, ServingStatus, SuspectReason, UnlistedReason};
 
@@ -29,6 +30,13 @@ pub enum Health {
     Disabled(DisabledCause),
     /// A drain has taken its address out of all lists.
     Drained,
+    /// Its Kubernetes pod is out of service.
+    Pod {
+        /// Why the pod is out of service.
+        phase: PodPhase,
+        /// Whether the instance stays listed, because too few others are serving.
+        is_listed: bool,
+    },
 }
 
 /// How far a new instance is.
@@ -77,7 +85,14 @@ pub enum DisabledCause {
 pub fn health(instance: &Instance, registration: &Registration, now: Timestamp) -> Health {
     let warm_up = registration.facts.warm_up;
     let is_warming_up = !warm_up.is_zero() && now < registration.started_at + warm_up;
+    let of_pod = |is_listed| {
+        let outage = instance.setting.as_ref().and_then(|setting| setting.pod_outage());
+        let phase = outage.map_or(PodPhase::Unknown, |outage| outage.phase);
+        Health::Pod { phase, is_listed }
+    };
     match instance.status_of(registration) {
+        ServingStatus::Suspect(SuspectReason::Pod) => of_pod(true),
+        ServingStatus::Unlisted(UnlistedReason::Pod) => of_pod(false),
         ServingStatus::Serving if is_warming_up => Health::Starting(StartPhase::WarmingUp),
         ServingStatus::Serving => Health::Up,
         ServingStatus::Suspect(SuspectReason::SelfPreservation | SuspectReason::Partitioned) => Health::Suspect,
@@ -128,6 +143,7 @@ impl Health {
             Health::Unhealthy(cause) => *cause == UnhealthyCause::MissedHeartbeats,
             Health::Disabled(cause) => *cause == DisabledCause::ZeroWeight { is_in_url: true },
             Health::Hidden | Health::Drained => false,
+            Health::Pod { is_listed, .. } => *is_listed,
         }
     }
 
@@ -136,10 +152,11 @@ impl Health {
         match self {
             Health::Up | Health::Starting(StartPhase::WarmingUp) => 0,
             Health::Suspect | Health::Disconnected | Health::Unhealthy(UnhealthyCause::MissedHeartbeats) => 1,
+            Health::Pod { is_listed: true, .. } => 1,
             Health::Starting(StartPhase::NotReady | StartPhase::Gated(_)) => 2,
             Health::Unhealthy(_) => 3,
             Health::Disabled(_) | Health::Drained => 4,
-            Health::Hidden => 5,
+            Health::Hidden | Health::Pod { .. } => 5,
         }
     }
 }
@@ -169,6 +186,19 @@ impl fmt::Display for Health {
             Health::Disabled(DisabledCause::Operator { by, .. }) => write!(f, "`{by}` disabled it"),
             Health::Disabled(DisabledCause::ZeroWeight { .. }) => f.write_str("its weight is 0"),
             Health::Drained => f.write_str("its address is drained"),
+            Health::Pod { phase, is_listed } => {
+                f.write_str(match phase {
+                    PodPhase::Failing => "its pod fails its readiness probe",
+                    PodPhase::Terminating { .. } | PodPhase::Stranded => "its pod is terminating",
+                    PodPhase::Gone => "its pod was deleted or has finished",
+                    PodPhase::Starting | PodPhase::Ready | PodPhase::Unknown => "its pod is not ready yet",
+                })?;
+                f.write_str(if *is_listed {
+                    ", but too few other instances are serving"
+                } else {
+                    ""
+                })
+            }
         }
     }
 }

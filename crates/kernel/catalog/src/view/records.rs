@@ -5,12 +5,14 @@ use std::sync::Arc;
 use orana_access::Caller;
 use orana_core::{Revision, Timestamp};
 use orana_member::simulation::{self, Bug};
+use orana_state::pod::{Pod, PodApiFailure, PodIdentity};
 use orana_state::registration::PUBLIC_NAMESPACE;
 use orana_state::system::RecordRef;
-use orana_state::{AccountId, CorruptRecord, LeaseId, Permission, Record, State, StoredRecord};
+use orana_state::{AccountId, ClientProtocol, CorruptRecord, LeaseId, Permission, Record, State, StoredRecord};
 
 use crate::catalog::Catalog;
 use crate::config::ConfigId;
+use crate::instance::Instance;
 use crate::service::ServiceTable;
 
 /// A record type that a feature stores. Reading it compiles only if [`Area::belongs_to_feature`](orana_state::Area).
@@ -152,6 +154,36 @@ impl Records {
     /// The account of the first of these leases that has one.
     pub fn account_of_leases(&self, leases: impl IntoIterator<Item = LeaseId>) -> Option<AccountId> {
         self.state.account_of_leases(leases)
+    }
+
+    /// Whether Kubernetes pods have ever been followed.
+    pub fn has_pods(&self) -> bool {
+        self.state.has_pods()
+    }
+
+    /// The pod that runs an instance, which the caller can only have from a view. `None` after another pod has taken over its
+    /// address.
+    pub fn pod_of(&self, instance: &Instance) -> Option<Pod> {
+        let own = instance.registrations.iter().filter(|_| self.has_pods());
+        let local = own.filter(|one| !one.protocol.is_some_and(ClientProtocol::is_copy));
+        let origins = local.filter_map(|one| self.state.lease(one.lease?)?.origin);
+        let newest = origins.max_by_key(|origin| origin.at)?;
+        let (pod, _) = self
+            .state
+            .pod_claiming(&instance.address.host, newest, instance.application())?;
+        Some(pod)
+    }
+
+    /// As [`Records::pod_of`], but also names a pod that is gone.
+    pub fn pod_identity_of(&self, instance: &Instance) -> Option<PodIdentity> {
+        let setting = instance.setting.as_ref().filter(|one| one.pod_outage().is_some());
+        let of_outage = setting.and_then(|setting| Some(setting.pod.as_ref()?.pod.clone()));
+        of_outage.or_else(|| Some(self.pod_of(instance)?.identity))
+    }
+
+    /// The failing requests to the API server of Kubernetes; see [`State::pod_api_failure`].
+    pub fn pod_api_failure(&self, key: &str) -> Option<PodApiFailure> {
+        self.state.pod_api_failure(key)
     }
 
     /// When the last backup of the cluster was taken.

@@ -66,6 +66,7 @@ mod tests {
 
     fn join(rows: &[Row]) -> Vec<Row> {
         let entries = rows.iter().map(|&(revision, at, event, port)| StoredEvent {
+            pod: None,
             revision: Revision(revision),
             at: Timestamp::from_millis(at),
             event,

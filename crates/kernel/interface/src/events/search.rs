@@ -198,6 +198,7 @@ mod tests {
             (InstanceEvent::Registered, "eve", "ann"),
         ] {
             let mut entry = StoredEvent {
+                pod: None,
                 revision: Revision(1),
                 at: orana_core::Timestamp::UNIX_EPOCH,
                 event,

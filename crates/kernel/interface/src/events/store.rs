@@ -73,6 +73,8 @@ pub struct StoredEvent<T> {
     pub origin: ChangeOrigin,
     /// Who pays for the entry.
     pub account: Option<AccountId>,
+    /// The name, the workload and the node of the instance's Kubernetes pod.
+    pub pod: Option<[T; 3]>,
 }
 
 /// Selects the newest entries.
@@ -80,7 +82,7 @@ pub struct StoredEvent<T> {
 pub struct EventQuery {
     /// Addresses, hosts, or names of services. Empty for all.
     pub subjects: Vec<String>,
-    /// Words that must all occur in the address, the ID of the service, or the user.
+    /// Words that must all occur in the address, the ID of the service, the user, or the pod.
     pub words: String,
     /// `None` for all.
     pub namespace: Option<NamespaceId>,
@@ -149,6 +151,7 @@ impl InstanceObserver for EventLog {
             client,
             origin: change.origin,
             account: change.account,
+            pod: change.pod.map(|pod| [&*pod.name, &pod.workload, &pod.node]),
         };
         self.append(&LogRecord::Instance(entry));
     }
@@ -495,6 +498,7 @@ impl<T: AsRef<str>> StoredEvent<T> {
             client: self.client.each_ref().map(own),
             origin: self.origin,
             account: self.account,
+            pod: self.pod.as_ref().map(|names| names.each_ref().map(own)),
         }
     }
 
@@ -528,7 +532,15 @@ impl<T: AsRef<str>> StoredEvent<T> {
     fn search_text(&self) -> String {
         let is_drain = matches!(self.event, InstanceEvent::Drained | InstanceEvent::Restored);
         let user = if is_drain { "" } else { self.client[0].as_ref() };
-        format!("{} {} {user}", self.address(), self.service_id())
+        let [pod, workload, node] = self
+            .pod
+            .as_ref()
+            .map_or([""; 3], |names| names.each_ref().map(T::as_ref));
+        format!(
+            "{} {} {user} {pod} {workload} {node}",
+            self.address(),
+            self.service_id()
+        )
     }
 
     /// Whether the instance is a registered consumer.
@@ -561,6 +573,7 @@ mod tests {
         ];
         for (origin, zxid) in changes {
             event_log.instance_changed(&InstanceChange {
+                pod: None,
                 zxid,
                 at: Timestamp::from_millis(1),
                 namespace: "public",
@@ -604,6 +617,7 @@ mod tests {
         for port in 1..=3_000 {
             let is_rare = port % 700 == 0;
             event_log.instance_changed(&InstanceChange {
+                pod: None,
                 zxid: Revision(port.into()),
                 at: Timestamp::from_millis(port.into()),
                 namespace: "public",
@@ -637,6 +651,7 @@ mod tests {
             let event_log = EventLog::new(directory.path().join("events"), 32_000);
             let add = |namespace: &str, user: &str, event| {
                 let entry = StoredEvent {
+                    pod: None,
                     revision: Revision(1),
                     at: Timestamp::UNIX_EPOCH,
                     event,
@@ -711,6 +726,7 @@ mod tests {
             let address = Address::new("h", number);
             let (zxid, event) = (Revision(number.into()), InstanceEvent::Expired);
             event_log.instance_changed(&InstanceChange {
+                pod: None,
                 zxid,
                 at: Timestamp::from_millis(number.into()),
                 namespace: "public",

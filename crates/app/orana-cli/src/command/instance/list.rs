@@ -36,7 +36,7 @@ const HEADINGS: [&str; 10] = [
     "SOURCE",
     "STATE",
 ];
-const WIDE_HEADINGS: [&str; 4] = ["ZONE", "ID", "EXPIRES_IN", "METADATA"];
+const WIDE_HEADINGS: [&str; 6] = ["ZONE", "POD", "NODE", "ID", "EXPIRES_IN", "METADATA"];
 
 #[derive(Args)]
 #[command(after_help = SOURCE_HELP)]
@@ -206,11 +206,14 @@ fn provider_row(provider: &InstanceEntry<'_>) -> [String; 10] {
     ])
 }
 
-fn wide_row(details: &InstanceDetails) -> [String; 4] {
+fn wide_row(details: &InstanceDetails) -> [String; 6] {
+    let pod = details.instance.process.pod.as_ref();
     let metadata = details.instance.parameters.iter();
     let metadata: Vec<String> = metadata.map(|(key, value)| format!("{key}={value}")).collect();
     row([
         &details.instance.process.zone,
+        &pod.map(|pod| pod.name.clone()),
+        &pod.map(|pod| pod.node.clone()),
         &details.id,
         &details
             .expires_in_ms

@@ -61,6 +61,10 @@ pub(super) fn level(event: EventKind) -> Level {
         EventKind::Drained => Level::Info,
         EventKind::SelfPreservation | EventKind::MissedHeartbeats | EventKind::Disconnected => Level::Warn,
         EventKind::Expired | EventKind::Hidden => Level::Down,
+        EventKind::PodInService => Level::Ok,
+        EventKind::PodNotReady | EventKind::PodTerminating | EventKind::PodGone => Level::Info,
+        EventKind::PodEvicted => Level::Warn,
+        EventKind::PodOutOfMemory => Level::Down,
     }
 }
 

@@ -70,13 +70,24 @@ pub(crate) fn service_link(id: &str) -> Html {
     ui::link(Link::service(id), service_name(id))
 }
 
+impl PageRequest {
+    /// Names the pod of an instance, with its workload and its node.
+    pub(crate) fn pod(&self, pod: &orana_api::processes::Pod) -> crate::words::Sentence {
+        let sentence = match &*pod.workload {
+            "" => self.say("instances-pod"),
+            workload => self.say("instances-pod-of-workload").with("workload", workload),
+        };
+        sentence.with("pod", &pod.name).with("node", &pod.node)
+    }
+}
+
 fn level(state: InstanceState) -> Level {
     match state {
         InstanceState::Up => Level::Ok,
         InstanceState::Starting => Level::Info,
         InstanceState::Unhealthy => Level::Down,
         InstanceState::Suspect => Level::Warn,
-        InstanceState::Disabled | InstanceState::Drained => Level::Idle,
+        InstanceState::Disabled | InstanceState::Drained | InstanceState::Terminating => Level::Idle,
     }
 }
 

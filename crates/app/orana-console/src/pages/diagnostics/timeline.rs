@@ -379,6 +379,7 @@ mod tests {
     fn event((second, service, severity): (i64, &str, Severity)) -> TimelineEvent {
         let at = Timestamp::from_secs(second);
         let instance = EventEntry {
+            pod: None,
             revision: Revision(second),
             at,
             event: EventKind::Expired,

@@ -8,6 +8,7 @@ use std::time::Duration;
 use orana_api::Side;
 use orana_api::events::{EventEntry, EventKind, EventOrigin};
 use orana_api::findings::{AffectedService, Finding, FindingKind, ReportedFinding};
+use orana_api::processes::Pod;
 use orana_catalog::{Service, ServiceId};
 use orana_core::{NamespaceId, Timestamp};
 use orana_state::Address;
@@ -22,8 +23,28 @@ const SAME_CAUSE_WINDOW: Duration = Duration::from_secs(15);
 const RECONNECT_PERIOD: Duration = Duration::from_mins(10);
 const MIN_RECONNECTS: usize = 3;
 
-/// The crashes of providers, by the ID of their service. Each list starts with the newest one.
-pub(super) struct Crashes<'s>(BTreeMap<&'s str, Vec<&'s EventEntry>>);
+/// A kill explains what happens to its pod for this long. Kubernetes waits up to five minutes before it restarts a container.
+const POD_CAUSE_PERIOD: Duration = Duration::from_mins(6);
+
+/// The recent crashes of providers.
+pub(super) struct Crashes<'s> {
+    /// By the ID of their service. Each list starts with the newest one.
+    by_service: BTreeMap<&'s str, Vec<&'s EventEntry>>,
+    losses: &'s [EventEntry],
+}
+
+/// The out-of-memory kill or the eviction of a pod at about this time. Kubernetes may report it after the crash.
+pub(super) fn pod_cause(losses: &[EventEntry], pod: &str, at: Timestamp) -> Option<Finding> {
+    let mut recent = losses.iter().filter(|entry| entry.at.abs_diff(at) <= POD_CAUSE_PERIOD);
+    recent.find_map(|entry| {
+        let Pod { name, node, .. } = entry.pod.as_ref().filter(|other| other.name == pod)?.clone();
+        match entry.event {
+            EventKind::PodOutOfMemory => Some(Finding::PodOutOfMemory { pod: name }),
+            EventKind::PodEvicted => Some(Finding::PodEvicted { pod: name, node }),
+            _ => None,
+        }
+    })
+}
 
 fn is_local_provider(entry: &EventEntry) -> bool {
     entry.side == Side::Provider && entry.origin != EventOrigin::OtherSite
@@ -62,20 +83,30 @@ impl<'s> Crashes<'s> {
                 by_service.remove(&*entry.service_id);
             }
         }
-        Crashes(by_service)
+        Crashes {
+            by_service,
+            losses: &sources.crashes,
+        }
     }
 
     pub(super) fn service_ids(&self) -> impl Iterator<Item = &'s str> {
-        self.0.keys().copied()
+        self.by_service.keys().copied()
     }
 
     pub(super) fn addresses_of(&self, id: &str) -> impl Iterator<Item = &'s str> {
-        self.0.get(id).into_iter().flatten().map(|entry| &*entry.address)
+        self.by_service
+            .get(id)
+            .into_iter()
+            .flatten()
+            .map(|entry| &*entry.address)
     }
 
     /// Adds to the problem of a service without instances that its last ones crashed, if they did.
     pub(super) fn explain(&self, mut problem: ReportedFinding, provider_ids: &[String]) -> ReportedFinding {
-        let crashes = provider_ids.iter().filter_map(|id| self.0.get(id.as_str())).flatten();
+        let crashes = provider_ids
+            .iter()
+            .filter_map(|id| self.by_service.get(id.as_str()))
+            .flatten();
         let Some(last) = crashes.clone().max_by_key(|entry| entry.at) else {
             return problem;
         };
@@ -85,6 +116,10 @@ impl<'s> Crashes<'s> {
             address: last.address.clone(),
             instances: count_addresses(crashes.filter(|entry| entry.at + SAME_CAUSE_WINDOW >= last.at)),
         });
+        let pod = last.pod.as_ref();
+        problem
+            .causes
+            .extend(pod.and_then(|pod| pod_cause(self.losses, &pod.name, last.at)));
         problem
     }
 }

@@ -185,6 +185,9 @@ fn start_of(cause: StateCause, entries: &[EventEntry]) -> Option<Timestamp> {
         StateCause::Hidden => EventKind::Hidden,
         StateCause::MissedHeartbeats => EventKind::MissedHeartbeats,
         StateCause::FailedCheck => EventKind::Changed,
+        StateCause::PodStarting | StateCause::PodFailing => EventKind::PodNotReady,
+        StateCause::PodTerminating => EventKind::PodTerminating,
+        StateCause::PodGone => EventKind::PodGone,
         _ => return None,
     };
     // These entries come from the server, and a change by an operator has a client.

@@ -77,7 +77,7 @@ struct ParameterCell<'a> {
 fn instance_level(state: InstanceState) -> Level {
     match state {
         InstanceState::Up => Level::Ok,
-        InstanceState::Starting | InstanceState::Drained => Level::Info,
+        InstanceState::Starting | InstanceState::Drained | InstanceState::Terminating => Level::Info,
         InstanceState::Suspect => Level::Warn,
         InstanceState::Unhealthy => Level::Down,
         InstanceState::Disabled => Level::Idle,
