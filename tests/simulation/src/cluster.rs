@@ -1,5 +1,6 @@
 //! The servers of a world: sites, their members and their load balancers.
 
+pub(crate) mod api_server;
 pub(crate) mod balancer;
 pub(crate) mod member;
 pub(crate) mod setup;

@@ -19,7 +19,7 @@ use crate::os::process::Process;
 use crate::os::script::{self, execute, wait};
 use crate::plan::Plan;
 use crate::timeline::note;
-use crate::workload::{browser, configs, consumers, fleet, hostile, locks, operator, providers, rules};
+use crate::workload::{browser, configs, consumers, fleet, hostile, locks, operator, pods, providers, rules};
 
 /// How long deployments, operators and faults keep starting something new.
 const ACTIVE_TIME: Duration = Duration::from_secs(45);
@@ -50,6 +50,9 @@ async fn direct(plan: Rc<Plan>, is_over: Rc<Cell<bool>>) {
     processes.extend(start_coordination(&sites[0], end));
     if plan.has_fleet {
         processes.extend(fleet::start(&sites[0], end).await);
+    }
+    if plan.has_pods {
+        processes.extend(pods::start(&sites[0], end).await);
     }
     script::spawn(faults::run(sites.clone(), end));
     wait(ACTIVE_TIME + PROPAGATION).await;
@@ -155,6 +158,7 @@ fn has_settled(history: &History, now: Time) -> bool {
     let is_finished = |fleet: &Fleet| fleet.finished.is_some_and(|finished| now >= finished + PROPAGATION);
     history.disturbances.is_calm(now)
         && history.fleet.as_ref().is_none_or(is_finished)
+        && history.pods.as_ref().is_none_or(|cluster| cluster.finished.is_some())
         && !latest_views.any(|view| {
             history
                 .overrides

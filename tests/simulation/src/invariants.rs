@@ -9,6 +9,7 @@ pub(crate) mod known_bugs;
 mod last_instance;
 mod liveness;
 mod locks;
+mod pods;
 mod readiness;
 mod removal;
 mod rollouts;
@@ -47,6 +48,9 @@ pub(crate) enum Invariant {
     RolloutEnds,
     UnreadyInstanceIsHidden,
     ReadyInstanceIsListed,
+    PodOutOfServiceIsHidden,
+    ReadyPodIsListed,
+    PodGateOpensWhenServing,
 }
 
 #[derive(Debug)]
@@ -74,6 +78,7 @@ pub(crate) fn check(history: &History) -> Vec<Violation> {
         truth::check,
         rollouts::check,
         readiness::check,
+        pods::check,
     ];
     let mut violations = Vec::new();
     for check in guarantees {

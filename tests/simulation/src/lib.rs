@@ -55,6 +55,9 @@ struct Arguments {
     /// Run only the seeds whose world has staged rollouts and a readiness gate
     #[arg(long, conflicts_with_all = ["seed", "planted_bugs", "hostile"])]
     rollouts: bool,
+    /// Run only the seeds whose world has Kubernetes pods
+    #[arg(long, conflicts_with_all = ["seed", "planted_bugs", "hostile", "rollouts"])]
+    pods: bool,
     /// Replay one seed
     #[arg(long, group = "mode")]
     seed: Option<u64>,
@@ -97,6 +100,7 @@ pub fn main() -> ExitCode {
             (first..=u64::MAX)
                 .filter(|seed| !arguments.hostile || has_hostile_account(*seed))
                 .filter(|seed| !arguments.rollouts || replay::WorldKind::of(*seed) == replay::WorldKind::Rollouts)
+                .filter(|seed| !arguments.pods || replay::WorldKind::of(*seed) == replay::WorldKind::Pods)
                 .take(arguments.count.unwrap_or(usize::MAX))
                 .take_while(has_time),
         )

@@ -7,6 +7,7 @@ pub(crate) mod fleet;
 pub(crate) mod history;
 pub(crate) mod instances;
 pub(crate) mod names;
+pub(crate) mod pods;
 pub(crate) mod register;
 
 /// The time since the world was created.

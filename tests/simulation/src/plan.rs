@@ -28,6 +28,8 @@ pub(crate) struct Plan {
     pub(crate) has_browser: bool,
     /// Whether the world runs `workload/fleet.rs`.
     pub(crate) has_fleet: bool,
+    /// Whether the servers follow the pods of `workload/pods.rs`.
+    pub(crate) has_pods: bool,
     pub(crate) faults: Vec<Fault>,
     /// Follows each of the `faults` within seconds, and so meets the requests that the first one has left waiting.
     pub(crate) second_fault: Option<Fault>,
@@ -124,6 +126,7 @@ impl Plan {
             has_lock: one_in(3),
             has_browser: one_in(3),
             has_fleet: false,
+            has_pods: false,
             faults: sample(&faults, pick(&[0, 1, 1, 1, 2, 2, 3, 4])),
             max_fault_interval: Duration::from_secs(pick(&[10, 25, 60])),
             second_fault: one_in(4).then(|| pick(&second_faults)),
@@ -166,6 +169,15 @@ impl Plan {
             has_rules: false,
             hostile: None,
             ..plan
+        }
+    }
+
+    /// One site that follows Kubernetes pods, which likewise decide what clients get.
+    pub(crate) fn draw_with_pods() -> Plan {
+        Plan {
+            has_fleet: false,
+            has_pods: true,
+            ..Plan::draw_with_fleet()
         }
     }
 

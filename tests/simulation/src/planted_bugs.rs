@@ -13,7 +13,7 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 25] = [
+const PLANTED_BUGS: [(Bug, u64); 26] = [
     (Bug::BlindMerge, 710_017),
     (Bug::LingeringConnection, 3_695_612),
     (Bug::MistakenReconnect, 11_937),
@@ -32,6 +32,7 @@ const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::UnmaskedDryRun, 16),
     (Bug::BlindRollout, 6),
     (Bug::EagerGate, 6),
+    (Bug::ForgottenPod, 14),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 235),
     (Bug::DeposedRevocation, 611),

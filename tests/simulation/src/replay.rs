@@ -24,6 +24,8 @@ pub(crate) enum WorldKind {
     Deployment,
     /// Whole servers with staged rollouts and a readiness gate, see `workload/fleet.rs`.
     Rollouts,
+    /// Whole servers that follow Kubernetes pods, see `workload/pods.rs`.
+    Pods,
     /// One operation at a time, see `sequential/`.
     Sequential,
     /// Members without protocol adapters, see `consensus/`.
@@ -36,6 +38,7 @@ impl WorldKind {
             3 => WorldKind::Consensus { has_outages: false },
             5 => WorldKind::Sequential,
             6 if seed % 16 == 6 => WorldKind::Rollouts,
+            6 => WorldKind::Pods,
             7 => WorldKind::Consensus { has_outages: true },
             _ => WorldKind::Deployment,
         }
@@ -62,6 +65,7 @@ pub(crate) fn run(seed: u64, planted_bug: Option<Bug>, is_verbose: bool) -> ! {
         let has_passed = match WorldKind::of(seed) {
             WorldKind::Deployment => run_deployment(Plan::draw()),
             WorldKind::Rollouts => run_deployment(Plan::draw_with_fleet()),
+            WorldKind::Pods => run_deployment(Plan::draw_with_pods()),
             WorldKind::Sequential => report(sequential::run()),
             WorldKind::Consensus { has_outages } => report(consensus::run(has_outages)),
         };

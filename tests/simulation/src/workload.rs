@@ -7,6 +7,7 @@ pub(crate) mod fleet;
 pub(crate) mod hostile;
 pub(crate) mod locks;
 pub(crate) mod operator;
+pub(crate) mod pods;
 pub(crate) mod providers;
 pub(crate) mod rules;
 

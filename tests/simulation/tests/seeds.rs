@@ -35,6 +35,12 @@ fn rollouts_and_the_readiness_gate_keep_their_promises() {
 }
 
 #[test]
+#[ignore = "takes minutes; run `cargo test --test seeds -- --ignored`"]
+fn lists_follow_pods() {
+    simulate("--from 0 --count 4 --pods");
+}
+
+#[test]
 fn a_seed_determines_its_history_even_with_logs() {
     let (quiet, verbose) = (simulate("--seed 4"), simulate("--seed 4 --verbose"));
     assert_eq!(quiet.lines().last(), verbose.lines().last());

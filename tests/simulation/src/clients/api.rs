@@ -39,7 +39,7 @@ fn instance_path(registration: &Registration) -> String {
     format!(
         "/v1/instances/{}/{}",
         encode(registration.instance.service.name()),
-        registration.id()
+        registration.id
     )
 }
 
@@ -47,7 +47,7 @@ impl Registrar for ApplicationClient {
     async fn register(&mut self, registration: &Registration) -> Reply<Contact> {
         let instance = json!({
             "service": registration.instance.service.name(),
-            "id": registration.id(),
+            "id": registration.id,
             "address": registration.authority(),
             "metadata": registration.metadata,
             "ttl": format!("{}s", LEASE.as_secs()),

@@ -99,7 +99,7 @@ impl Registrar for EurekaClient {
     async fn register(&mut self, registration: &Registration) -> Reply<Contact> {
         let name = registration.instance.service.name();
         let instance = json!({
-            "instanceId": registration.id(),
+            "instanceId": registration.id,
             "app": name.to_uppercase(),
             "vipAddress": name,
             "hostName": registration.host,
@@ -120,12 +120,12 @@ impl Registrar for EurekaClient {
     }
 
     async fn heartbeat(&mut self, registration: &Registration) -> Reply<Option<Contact>> {
-        let path = format!("{}/{}?status=UP", application_path(registration), registration.id());
+        let path = format!("{}/{}?status=UP", application_path(registration), registration.id);
         Ok(found(self.http.call("PUT", &path).await)?.map(|response| response.contact))
     }
 
     async fn deregister(&mut self, registration: &Registration) -> Reply<Contact> {
-        let path = format!("{}/{}", application_path(registration), registration.id());
+        let path = format!("{}/{}", application_path(registration), registration.id);
         Ok(self.http.call("DELETE", &path).await?.contact)
     }
 }

@@ -11,6 +11,8 @@ pub(crate) struct Registration {
     pub(super) instance: InstanceId,
     /// The IP address as this process spells it.
     pub(crate) host: String,
+    /// The instance ID, for protocols that have one.
+    pub(crate) id: String,
     pub(super) metadata: BTreeMap<&'static str, String>,
     pub(crate) is_persistent: bool,
 }
@@ -40,6 +42,7 @@ impl Registration {
         Registration {
             instance,
             host: random_spelling(instance.address().ip()),
+            id: format!("{}-{:?}", instance.site.name(), instance.slot).to_lowercase(),
             metadata,
             is_persistent: false,
         }
@@ -57,11 +60,6 @@ impl Registration {
     /// `HOST:PORT` in this process's spelling.
     pub(crate) fn authority(&self) -> String {
         authority(&self.host, self.port())
-    }
-
-    /// The instance ID, for protocols that have one.
-    pub(super) fn id(&self) -> String {
-        format!("{}-{:?}", self.instance.site.name(), self.instance.slot).to_lowercase()
     }
 }
 

@@ -4,11 +4,14 @@ use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
+use orana_kubernetes::PodApi;
 use orana_server::config::{ConfigSources, ServerConfig};
 use tokio::sync::Notify;
 
+use super::api_server::ApiServer;
 use super::{PASSWORD, Port, WRITE_TIMEOUT, balancer};
 use crate::model::history::{Contact, with_history};
 use crate::model::instances::SELF_PRESERVATION;
@@ -30,6 +33,7 @@ const LEADER_WAIT: Duration = Duration::from_secs(3);
 pub(crate) struct Member {
     pub(crate) host: Rc<Host>,
     settings: Vec<(String, String)>,
+    follows_pods: bool,
     directory: RefCell<PathBuf>,
     server: RefCell<Option<RunningServer>>,
 }
@@ -84,6 +88,7 @@ impl Member {
                 .into_iter()
                 .map(|(name, value)| (name.to_owned(), value))
                 .collect(),
+            follows_pods: plan.has_pods,
             directory: RefCell::new(disk::new_path()),
             server: RefCell::default(),
         })
@@ -124,7 +129,7 @@ impl Member {
                 with_history(|history| history.starts_in_the_past.push(start));
             }
         };
-        let process = Process::start(&self.host, serve(config, on_ready, shutdown.clone()));
+        let process = Process::start(&self.host, serve(config, self.follows_pods, on_ready, shutdown.clone()));
         self.server.replace(Some(RunningServer {
             process,
             is_ready,
@@ -188,8 +193,9 @@ pub(crate) fn peer_address(host: Ipv4Addr) -> String {
     Port::Peer.at(loopback_alias(host)).to_string()
 }
 
-async fn serve(config: ServerConfig, on_ready: impl FnOnce(), shutdown: Rc<Notify>) {
-    if let Err(error) = orana_server::run(config, shutdown.notified(), |_| on_ready()).await {
+async fn serve(config: ServerConfig, follows_pods: bool, on_ready: impl FnOnce(), shutdown: Rc<Notify>) {
+    let pod_api = follows_pods.then(|| Arc::new(ApiServer) as Arc<dyn PodApi>);
+    if let Err(error) = orana_server::run_with_pod_api(config, pod_api, shutdown.notified(), |_| on_ready()).await {
         let exit = incident(Topic::Cluster, format!("the server exits: {error}"));
         with_history(|history| history.server_exits.push(exit));
     }

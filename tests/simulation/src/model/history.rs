@@ -9,6 +9,7 @@ use super::Time;
 use super::disturbances::{Disturbances, Fault, PROPAGATION};
 use super::fleet::Fleet;
 use super::names::{ConfigId, InstanceId, Protocol, Service, SiteId, Topic};
+use super::pods::PodCluster;
 use super::register::Register;
 
 #[derive(Default)]
@@ -35,6 +36,8 @@ pub(crate) struct History {
     pub(crate) is_blocked_by_rule: Option<Register<bool>>,
     /// Only in a rollout world.
     pub(crate) fleet: Option<Fleet>,
+    /// Only in a Kubernetes world.
+    pub(crate) pods: Option<PodCluster>,
     /// Valid requests that have failed.
     pub(crate) failed_requests: Vec<Incident>,
     /// Servers that have exited on their own.

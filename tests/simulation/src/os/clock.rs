@@ -6,7 +6,7 @@ use std::ffi::c_int;
 use std::time::Duration;
 
 /// The clocks of a new world: a day in 2027.
-const EPOCH: Duration = Duration::from_secs(1_800_000_000);
+pub(crate) const EPOCH: Duration = Duration::from_secs(1_800_000_000);
 
 thread_local! {
     static NOW: Cell<Duration> = const { Cell::new(Duration::ZERO) };
