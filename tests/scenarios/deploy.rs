@@ -1,4 +1,4 @@
-//! The chart, the compose file and the drain hook in `deploy/`, used as their pages say.
+//! The chart and the compose file in `deploy/`, used as their pages say.
 //!
 //! Helm, kubectl, Compose and the API server of Kubernetes are real. None of them runs a container, so `kubelet.rs`
 //! and `compose.rs` start real servers from what they have rendered, with the isolation of `container.rs`.
@@ -7,7 +7,7 @@ mod api_server;
 mod chart;
 mod compose;
 mod container;
-mod drain_hook;
+mod deployments;
 mod kubelet;
 mod nacos_image;
 mod page;

@@ -6,6 +6,7 @@ pub mod health;
 pub mod java_nacos;
 pub mod kafka;
 pub mod keycloak;
+pub mod kubernetes;
 pub mod nacos_server;
 pub mod protocol_cluster;
 pub mod redis;

@@ -28,6 +28,13 @@ settings:
 # Further variables of the members, for settings that come from a Secret.
 env: []
 
+# docs/guides/kubernetes-pods.md explains both.
+kubernetes:
+  # Hide the instances of pods that are unready, terminating or gone. Orana may then list and watch all pods.
+  followPods: false
+  # Open the readiness gate `orana/serving` of pods that list it. Orana may then patch the status of all pods.
+  readinessGate: false
+
 administrator:
   # A Secret whose key `password` is the first password of the user `admin`. If empty, the chart generates one.
   existingSecret: ""

@@ -1,14 +1,13 @@
 //! A real API server of Kubernetes with its etcd. It stores and checks objects, and runs nothing.
 
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::Result;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use orana_tests::host::paths;
-use orana_tests::host::process::{ChildProcess, LogFile};
+use orana_tests::servers::kubernetes::ControlPlane;
 use serde_json::{Value, json};
 
 use super::page::ReaderShell;
@@ -16,56 +15,21 @@ use super::text;
 
 const TOOLS: [(&str, &str); 2] = [("kubernetes-helm", "helm"), ("kubernetes-client", "kubectl")];
 
-const OPTIONS: [&str; 10] = [
-    "--etcd-servers=http://127.0.0.1:2379",
-    "--advertise-address=10.77.0.1",
-    "--service-cluster-ip-range=10.78.0.0/24",
-    "--token-auth-file=tokens.csv",
-    "--tls-cert-file=api-certificates/api/certificate.pem",
-    "--tls-private-key-file=api-certificates/api/key.pem",
-    "--service-account-issuer=https://localhost",
-    "--service-account-key-file=api-certificates/api/certificate.pem",
-    "--service-account-signing-key-file=api-certificates/api/key.pem",
-    // No controller creates the default account of a namespace.
-    "--disable-admission-plugins=ServiceAccount",
-];
+/// The address of the test on the bridge of the containers.
+pub(super) const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 
 pub(super) struct ApiServer {
     /// Has `helm` and `kubectl` for this server.
     pub(super) shell: ReaderShell,
-    _processes: [ChildProcess; 2],
+    pub(super) plane: ControlPlane,
 }
 
 impl ApiServer {
     pub(super) fn start(directory: &Path) -> Result<ApiServer> {
         let shell = ReaderShell::new(directory, &TOOLS)?;
-        shell.run(
-            "orana certificate create --for api --out api-certificates
-             echo secret,reader,reader,system:masters > tokens.csv
-             kubectl config set-cluster test --server=https://127.0.0.1:6443 \
-               --certificate-authority=api-certificates/api/ca.pem
-             kubectl config set-credentials reader --token=secret
-             kubectl config set-context test --cluster=test --user=reader
-             kubectl config use-context test",
-        )?;
-        let start = |name: &str, command: &mut Command| {
-            let log = LogFile::new(directory.join(format!("{name}.txt")));
-            command
-                .current_dir(&shell.directory)
-                .stdout(log.open()?)
-                .stderr(log.open()?);
-            ChildProcess::start(command, name)
-        };
-        let program = paths::tool("kubernetes-server", "kube-apiserver")?;
-        let processes = [
-            start("etcd", &mut Command::new("etcd"))?,
-            start("kube-apiserver", Command::new(program).args(OPTIONS))?,
-        ];
-        shell.wait_for("curl -fsSk -H 'Authorization: Bearer secret' https://127.0.0.1:6443/readyz")?;
-        Ok(ApiServer {
-            shell,
-            _processes: processes,
-        })
+        let plane = ControlPlane::start(directory, ADDRESS)?;
+        shell.run(&format!("export KUBECONFIG={}", plane.kubeconfig().display()))?;
+        Ok(ApiServer { shell, plane })
     }
 
     /// `object` is `KIND/NAME`, or `KIND` for a list.

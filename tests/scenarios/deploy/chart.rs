@@ -142,7 +142,12 @@ clientAddresses: false";
 fn the_chart_passes_the_lint_and_rejects_wrong_values() {
     run_scenario("deploy-values", 0, |scenario| {
         let shell = ReaderShell::new(scenario.dir(), &[("kubernetes-helm", "helm")])?;
-        for values in ["members=1", "members=5", "restore.file=a,restore.identitySecret=b"] {
+        for values in [
+            "members=1",
+            "members=5",
+            "kubernetes.followPods=true,kubernetes.readinessGate=true",
+            "restore.file=a,restore.identitySecret=b",
+        ] {
             shell.run(&format!(
                 "helm lint --strict deploy/helm/orana --set image=orana,{values}"
             ))?;
@@ -156,6 +161,7 @@ fn the_chart_passes_the_lint_and_rejects_wrong_values() {
             ("settings.client-certificates=required", "have no client certificate"),
             ("tls.existingSecret=a,tls.extraNames={b}", "cannot add names"),
             ("serviceMonitor.enabled=true", "needs a login"),
+            ("kubernetes.readinessGate=true", "needs `kubernetes.followPods=true`"),
             ("restore.file=a,restore.member=3", "is not a member"),
         ] {
             let command = format!("helm template orana deploy/helm/orana --set image=orana --set '{values}'");

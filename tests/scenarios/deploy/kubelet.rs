@@ -14,7 +14,7 @@ use orana_tests::host::paths;
 use orana_tests::host::process::{ChildProcess, LogFile};
 use serde_json::{Value, json};
 
-use super::api_server::{ApiServer, selects};
+use super::api_server::{ADDRESS, ApiServer, selects};
 use super::container::{Container, ContainerMount, PortTunnel, USER, create_volume, image_instruction};
 use super::page::CommandStandIn;
 use super::{TIMEOUT, list, text, texts};
@@ -85,7 +85,7 @@ impl<'a> Kubelet<'a> {
     }
 
     /// The only container of a pod, with its variables and volumes. Its image has `programs`.
-    pub(super) fn create_container(
+    fn create_container(
         &self,
         namespace: &str,
         name: &str,
@@ -104,7 +104,6 @@ impl<'a> Kubelet<'a> {
         for variable in list(&described["env"]) {
             let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
                 Some("metadata.name") => name.to_owned(),
-                Some("status.podIP") => container.network.address.to_string(),
                 _ => text(&variable["value"])?.to_owned(),
             };
             container.variables.push((text(&variable["name"])?.to_owned(), value));
@@ -133,7 +132,31 @@ impl<'a> Kubelet<'a> {
                 is_read_only: mount["readOnly"] == true,
             });
         }
+        if pod["spec"]["automountServiceAccountToken"] == true {
+            self.mount_token(namespace, &pod, &mut container)?;
+        }
         Ok(container)
+    }
+
+    /// Gives a container what it needs to reach the API server as the service account of its pod.
+    fn mount_token(&self, namespace: &str, pod: &Value, container: &mut Container) -> Result<()> {
+        let account = text(&pod["spec"]["serviceAccountName"])?;
+        let directory = self
+            .directory
+            .join(format!("{}-token", text(&pod["metadata"]["name"])?));
+        fs::create_dir_all(&directory)?;
+        let token = self
+            .api
+            .shell
+            .run(&format!("kubectl -n {namespace} create token {account}"))?;
+        fs::write(directory.join("token"), token.trim())?;
+        fs::write(directory.join("namespace"), namespace)?;
+        fs::write(directory.join("ca.crt"), fs::read(self.api.plane.ca_file())?)?;
+        container.mount_read_only(directory, "/var/run/secrets/kubernetes.io/serviceaccount");
+        for (name, value) in [("HOST", ADDRESS.to_string()), ("PORT", "6443".to_owned())] {
+            container.variables.push((format!("KUBERNETES_SERVICE_{name}"), value));
+        }
+        Ok(())
     }
 
     fn write_secret(&self, namespace: &str, volume: &Value, directory: &Path) -> Result<()> {

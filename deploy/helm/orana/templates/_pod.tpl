@@ -1,7 +1,6 @@
 {{/* What the pods of the members and of a restore share. It meets the pod security standard `restricted`. */}}
 {{- define "orana.pod" -}}
-automountServiceAccountToken: false
-{{- /* Otherwise Kubernetes sets variables such as ORANA_PORT, which look like settings. */}}
+{{- /* Otherwise Kubernetes sets variables such as ORANA_PORT, which look like settings. */ -}}
 enableServiceLinks: false
 securityContext:
   runAsNonRoot: true

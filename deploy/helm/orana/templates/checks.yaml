@@ -1,7 +1,7 @@
 {{- /* Refuses values that Kubernetes would accept, but with which the members fail. Renders nothing. */ -}}
 {{- $owned := list "config" "data" "backup-directory" "certificates" "first-administrator-password-file" }}
 {{- $owned = concat $owned (list "zookeeper" "http" "nacos" "nacos-grpc" "eureka" "client-address") }}
-{{- $owned = concat $owned (list "peer" "peers" "peer-address" "join") }}
+{{- $owned = concat $owned (list "peer" "peers" "peer-address" "join" "kubernetes") }}
 {{- range $key, $_ := .Values.settings }}
 {{- if has $key $owned }}
 {{- fail (printf "the chart sets `%s` itself; remove it from `settings`" $key) }}
@@ -14,6 +14,10 @@
 
 {{- if and .Values.tls.existingSecret (or .Values.tls.extraNames .Values.tls.extraAddresses) }}
 {{- fail "the chart cannot add names to the certificate in `tls.existingSecret`; remove `tls.extraNames` and `tls.extraAddresses`" }}
+{{- end }}
+
+{{- if and .Values.kubernetes.readinessGate (not .Values.kubernetes.followPods) }}
+{{- fail "`kubernetes.readinessGate` needs `kubernetes.followPods=true`" }}
 {{- end }}
 
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "orana.name" .) }}

@@ -15,6 +15,7 @@ spec:
       labels: {{- include "orana.labels" $ | nindent 8 }}
     spec:
       {{- include "orana.pod" $ | nindent 6 }}
+      automountServiceAccountToken: false
       restartPolicy: Never
       containers:
         - {{- include "orana.container" $ | nindent 10 }}

@@ -27,6 +27,10 @@ spec:
       {{- end }}
     spec:
       {{- include "orana.pod" . | nindent 6 }}
+      automountServiceAccountToken: {{ .Values.kubernetes.followPods }}
+      {{- if .Values.kubernetes.followPods }}
+      serviceAccountName: {{ $name }}
+      {{- end }}
       # A member that stops hands over its leadership and finishes its writes. This takes less than 10 s.
       terminationGracePeriodSeconds: 30
       affinity:
@@ -65,6 +69,9 @@ spec:
             - --backup-directory=/backups
             - --certificates=/certificates
             - --first-administrator-password-file=/administrator/password
+            {{- if .Values.kubernetes.followPods }}
+            - --kubernetes=in-cluster
+            {{- end }}
             {{- range $key, $value := .Values.settings }}
             - {{ printf "--%s=%s" $key (include "orana.settingValue" $value) | quote }}
             {{- end }}
