@@ -64,3 +64,8 @@ fn a_deployment_of_slow_starters_fails_calls_only_without_the_readiness_gate() -
 fn a_rust_service_rejects_a_bad_value_and_restarts_while_the_cluster_is_down() -> Result<()> {
     run_release("release-rust-service", chaos::rust_service::run)
 }
+
+#[tier(interop)]
+fn a_rolling_update_in_kubernetes_fails_calls_only_if_pods_are_not_followed() -> Result<()> {
+    run_release("release-pods", chaos::pods::roll)
+}

@@ -185,16 +185,44 @@ impl<'s> Launcher<'s> {
 
     /// A Dubbo `provider` or `consumer` in Spring Boot, whose application is named like `config`.
     pub(super) fn start_divider(&self, role: &str, config: &str, files: &FaultFiles) -> Result<Application> {
+        match role {
+            "provider" => self.start_slow_divider(&Stack::Alibaba.to_string(), config, Duration::ZERO, files),
+            _ => self.start_named_divider(
+                role,
+                role,
+                &["spring.cloud.nacos.config.enabled=false".to_owned()],
+                files,
+            ),
+        }
+    }
+
+    /// A Dubbo provider. Returns when it has registered, which is `start_time` before it can answer calls.
+    pub(super) fn start_slow_divider(
+        &self,
+        name: &str,
+        config: &str,
+        start_time: Duration,
+        files: &FaultFiles,
+    ) -> Result<Application> {
+        let settings = [
+            format!("spring.config.import=nacos:{config}"),
+            format!("start.time={}s", start_time.as_secs()),
+        ];
+        self.start_named_divider("provider", name, &settings, files)
+    }
+
+    fn start_named_divider(
+        &self,
+        role: &str,
+        name: &str,
+        settings: &[String],
+        files: &FaultFiles,
+    ) -> Result<Application> {
         let stack = Stack::Alibaba;
         self.start(&DIVIDER, &format!("divider-{role}"), |address| {
-            let (name, import) = match role {
-                "provider" => (stack.to_string(), format!("spring.config.import=nacos:{config}")),
-                _ => (role.to_owned(), "spring.cloud.nacos.config.enabled=false".to_owned()),
-            };
-            vec![
+            let shared = [
                 format!("role={role}"),
                 format!("spring.application.name={name}"),
-                import,
                 format!("server.port={DIVIDER_HTTP_PORT}"),
                 format!("spring.cloud.nacos.server-addr={PROXY}:8848"),
                 format!("spring.cloud.nacos.username={stack}"),
@@ -205,8 +233,10 @@ impl<'s> Launcher<'s> {
                 "dubbo.metrics.enable-rpc=true".to_owned(),
                 "dubbo.metrics.use-global-registry=true".to_owned(),
                 "management.endpoints.web.exposure.include=health,prometheus".to_owned(),
+                "management.endpoint.health.probes.enabled=true".to_owned(),
                 format!("failure.file={}", files.failures.display()),
-            ]
+            ];
+            [&shared[..], settings].concat()
         })
     }
 
@@ -251,16 +281,19 @@ impl<'s> Launcher<'s> {
         })
     }
 
+    /// The address of the next application that starts.
+    pub(super) fn next_address(&self) -> SocketAddrV4 {
+        address_of(self.started.load(Ordering::Relaxed))
+    }
+
     fn start(
         &self,
         program: &dyn InteropProgram,
         role: &str,
         arguments: impl FnOnce(SocketAddrV4) -> Vec<String>,
     ) -> Result<Application> {
-        let number = self.started.fetch_add(1, Ordering::Relaxed);
-        let ip = Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + u32::from(number));
-        let address = SocketAddrV4::new(ip, FIRST_PORT + number);
-        let host = NetworkHost::join_switch(ip)?;
+        let address = address_of(self.started.fetch_add(1, Ordering::Relaxed));
+        let host = NetworkHost::join_switch(*address.ip())?;
         let on_host = ProgramOnHost { host: &host, program };
         let name = format!("{role}-{}", address.port());
         let mut process = self.scenario.start_program(&on_host, &name, &arguments(address))?;
@@ -277,6 +310,11 @@ impl Application {
     pub(super) fn provider_id(&self) -> ProviderId {
         self.address.port()
     }
+}
+
+fn address_of(number: u16) -> SocketAddrV4 {
+    let ip = Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + u32::from(number));
+    SocketAddrV4::new(ip, FIRST_PORT + number)
 }
 
 fn program_of(stack: Stack) -> &'static dyn InteropProgram {

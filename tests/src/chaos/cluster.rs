@@ -28,7 +28,7 @@ use crate::servers::health;
 /// The only address that applications and deployments know.
 pub(super) const PROXY: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 5);
 /// The host of the test itself.
-const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
+pub(super) const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 1);
 const MEMBERS: [(&str, Ipv4Addr); 3] = [
     ("a", Ipv4Addr::new(10, 0, 1, 1)),
     ("b", Ipv4Addr::new(10, 0, 1, 2)),
@@ -51,6 +51,7 @@ pub(super) struct Member {
     pub(super) name: &'static str,
     pub(super) address: Ipv4Addr,
     pub(super) daemon: Daemon,
+    config: PathBuf,
     disk: MemoryDisk,
 }
 
@@ -161,7 +162,7 @@ impl Member {
         let disk = MemoryDisk::mount(&format!("chaos-{name}"), DISK_MIB)?;
         let mut arguments = vec!["server".to_owned()];
         for (flag, path) in [
-            ("--config", config),
+            ("--config", config.clone()),
             ("--certificates", files.join("certificates")),
             ("--backup-directory", files.join("backups")),
             ("--data", disk.path().join("data")),
@@ -178,8 +179,17 @@ impl Member {
                 paths::orana_binary()?,
                 arguments,
             )?,
+            config,
             disk,
         })
+    }
+
+    /// Appends a line to its settings, for its next start.
+    pub(super) fn add_setting(&self, line: &str) -> Result<()> {
+        Ok(fs::write(
+            &self.config,
+            format!("{}{line}\n", fs::read_to_string(&self.config)?),
+        )?)
     }
 
     pub(super) fn fill_disk(&self) -> Result<()> {

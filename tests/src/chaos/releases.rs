@@ -126,11 +126,11 @@ impl<'s> Shop<'s> {
 }
 
 /// The line `CALLS ok=N failed=N SIZE=N…` for the calls since the previous one.
-fn count_calls(consumer: &mut Application) -> Result<String> {
+pub(super) fn count_calls(consumer: &mut Application) -> Result<String> {
     consumer.process.request("COUNT", "CALLS", TIMEOUT)
 }
 
-fn has_failures(calls: &str) -> bool {
+pub(super) fn has_failures(calls: &str) -> bool {
     !calls.contains(" failed=0")
 }
 

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.InputStreamReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.Executors;
@@ -13,9 +14,12 @@ import java.util.concurrent.TimeUnit;
 import org.apache.dubbo.config.ReferenceConfig;
 import org.apache.dubbo.config.annotation.DubboService;
 import org.apache.dubbo.config.spring.context.annotation.EnableDubbo;
+import org.springframework.beans.factory.annotation.Value;
+import org.springframework.boot.ApplicationRunner;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
+import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.Environment;
 
 /**
@@ -24,15 +28,18 @@ import org.springframework.core.env.Environment;
  *
  * <pre>
  *   role=provider|consumer
+ *   start.time=DURATION    how long the calls of a provider fail after it has registered
  *   failure.file=PATH      the percentage of the calls that fail
  * </pre>
  *
- * It prints {@code READY} when it has started, and exits at the end of its input. The consumer makes 40 calls a second. For
+ * It prints {@code READY} when it has registered or subscribed, and exits at the end of its input. The consumer makes 40 calls a second. For
  * each line of input, it prints {@code CALLS ok=N failed=N SIZE=N…} for the calls since the previous line.
  */
 @EnableDubbo
 @SpringBootApplication
 public class Divider {
+    private static volatile boolean hasStarted;
+
     public interface Pool {
         int size();
     }
@@ -48,12 +55,26 @@ public class Divider {
 
         @Override
         public int size() {
+            if (!hasStarted) {
+                throw new IllegalStateException("still starting");
+            }
             if (ThreadLocalRandom.current().nextInt(100) < failingPercent(settings.getProperty("failure.file"))) {
                 throw new IllegalStateException("the database has failed");
             }
             int size = settings.getRequiredProperty("pool.size", Integer.class);
             return size * size / size;
         }
+    }
+
+    @Bean
+    @ConditionalOnProperty(name = "role", havingValue = "provider")
+    ApplicationRunner warmUp(@Value("${start.time}") Duration time) {
+        return arguments -> {
+            hasStarted = time.isZero();
+            System.out.println("READY");
+            Thread.sleep(time.toMillis());
+            hasStarted = true;
+        };
     }
 
     private static int failingPercent(String file) {
@@ -113,13 +134,13 @@ public class Divider {
             SpringApplication.run(Divider.class);
             if (System.getProperty("role").equals("consumer")) {
                 startCalling();
+                System.out.println("READY");
             }
         } catch (RuntimeException failure) {
             // Threads of the clients would keep the process alive.
             failure.printStackTrace();
             Runtime.getRuntime().halt(1);
         }
-        System.out.println("READY");
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
         while (input.readLine() != null) {
             printCalls();
