@@ -32,7 +32,7 @@ const PLANTED_BUGS: [(Bug, u64); 26] = [
     (Bug::UnmaskedDryRun, 16),
     (Bug::BlindRollout, 6),
     (Bug::EagerGate, 6),
-    (Bug::ForgottenPod, 14),
+    (Bug::ForgottenPod, 62),
     (Bug::VolatileVote, 3),
     (Bug::EarlyAcknowledgement, 235),
     (Bug::DeposedRevocation, 611),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use kube::api::{ListParams, ObjectList, Patch, PatchParams, WatchEvent, WatchParams};
-use kube::config::{KubeConfigOptions, Kubeconfig};
+use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::core::{Request, Status};
 use kube::{Client, Config};
 use orana_core::BoxFuture;
@@ -34,6 +34,18 @@ fn describe(error: &dyn Error) -> String {
     text
 }
 
+fn describe_unreadable(path: &Path, error: &KubeconfigError) -> String {
+    let path = path.display();
+    match error {
+        KubeconfigError::ReadConfig(cause, _) => {
+            format!("cannot read `{path}`: {cause}; expected the path of a kubeconfig, or `{IN_CLUSTER}`")
+        }
+        // The parser's message quotes the file, which has credentials.
+        KubeconfigError::Parse(_) => format!("`{path}` is not a valid kubeconfig; check it with `kubectl config view`"),
+        other => describe(other),
+    }
+}
+
 fn of_status(status: &Status) -> PodApiError {
     match status.code {
         404 | 409 | 410 => PodApiError::Outdated,
@@ -55,9 +67,12 @@ impl From<kube::Error> for PodApiError {
 impl ApiServer {
     pub(crate) async fn connect(setting: &Path) -> Result<ApiServer, String> {
         let config = if setting == Path::new(IN_CLUSTER) {
-            Config::incluster().map_err(|error| describe(&error))?
+            Config::incluster().map_err(|error| {
+                let cause = describe(&error);
+                format!("`{IN_CLUSTER}` works only in a pod that mounts the token of its service account: {cause}")
+            })?
         } else {
-            let file = Kubeconfig::read_from(setting).map_err(|error| describe(&error))?;
+            let file = Kubeconfig::read_from(setting).map_err(|error| describe_unreadable(setting, &error))?;
             let config = Config::from_custom_kubeconfig(file, &KubeConfigOptions::default()).await;
             config.map_err(|error| describe(&error))?
         };

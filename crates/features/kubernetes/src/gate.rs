@@ -12,7 +12,7 @@ use orana_core::{Revision, Timestamp};
 use orana_kernel::SystemCaller;
 use orana_member::panic_policy::{Mutex, spawn_blocking};
 use orana_member::wall_time;
-use orana_state::pod::{GATE_FAILURE, Pod, PodApiFailure, PodPhase};
+use orana_state::pod::{GATE_FAILURE, Pod, PodApiFailure, PodPhase, comparable_name};
 use orana_transport::{ApiError, ApiResult};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -20,6 +20,7 @@ use tokio::time::{Instant, sleep};
 use crate::Kubernetes;
 use crate::api::{PodApi, PodApiError};
 use crate::object::PodObject;
+use crate::record::MAX_CLOCK_SKEW;
 use crate::sync::set_failure;
 use crate::watch::in_time;
 
@@ -109,17 +110,16 @@ impl ClosedGate {
             let pod = view.records().pod_of(instance);
             return pod.is_some_and(|pod| pod.identity.uid == self.pod.identity.uid);
         }
-        // Such a pod has no record. Whatever has registered on its node since its start may be its own.
-        !instance.is_persistent() && !instance.is_remote() && instance.primary().changed_at >= self.pod.since
+        // Such a pod has no record, and shares its address with everything else on its node.
+        let is_recent = instance.primary().changed_at >= self.pod.since - MAX_CLOCK_SKEW;
+        let is_named = self.pod.names.contains(&comparable_name(instance.application()));
+        is_recent && is_named && !instance.is_persistent() && !instance.is_remote()
     }
 
-    /// A true condition needs only the same pod. A false one must not replace a true one that the watch has not shown yet.
+    /// Applies only to the version that was judged. A later one may have restarted, or may have a true condition already.
     fn patch(&self, is_open: bool, message: &str, now: Timestamp) -> Value {
         let time = chrono::DateTime::from_timestamp(now.as_secs(), 0).unwrap_or_default();
-        let mut metadata = json!({"uid": self.pod.identity.uid});
-        if !is_open {
-            metadata["resourceVersion"] = json!(self.version);
-        }
+        let metadata = json!({"uid": self.pod.identity.uid, "resourceVersion": self.version});
         let condition = json!({
             "type": GATE_CONDITION,
             "status": if is_open { "True" } else { "False" },
@@ -154,8 +154,8 @@ fn find_instances(view: &UnrestrictedView, gates: &[ClosedGate]) -> Vec<FoundIns
 /// Why the gate of a pod with these instances stays closed; `None` if they are all serving.
 fn obstacle(instances: &[(&Arc<Service>, &Instance)], now: Timestamp) -> Option<String> {
     if instances.is_empty() {
-        let message = "No instance has registered from this pod. The application must register the pod's IP address. If its \
-                       requests pass through a proxy or NAT, set the label app.kubernetes.io/name to its name.";
+        let message = "No ephemeral instance has registered from this pod. The application must register the pod's IP address. \
+                       With hostNetwork, a proxy or NAT, set the label app.kubernetes.io/name to its name.";
         return Some(message.to_owned());
     }
     let (service, instance) = instances.iter().find(|(_, instance)| !instance.is_serving())?;

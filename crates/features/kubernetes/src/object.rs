@@ -10,6 +10,8 @@ use serde::Deserialize;
 
 /// The labels that name the application of a pod.
 const NAME_LABELS: [&str; 2] = ["app.kubernetes.io/name", "app"];
+/// True once the pod has its network.
+const NETWORK_CONDITION: &str = "PodReadyToStartContainers";
 /// The default of `terminationGracePeriodSeconds`.
 const DEFAULT_GRACE_SECONDS: u64 = 30;
 /// Caps the size of a record. Further containers do not name the application.
@@ -107,6 +109,7 @@ struct Status {
     host_ips: Vec<IpEntry>,
     conditions: Vec<Condition>,
     container_statuses: Vec<ContainerStatus>,
+    init_container_statuses: Vec<ContainerStatus>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -122,6 +125,8 @@ pub(crate) struct Condition {
     kind: String,
     status: String,
     reason: String,
+    #[serde(rename = "lastTransitionTime")]
+    changed_at: Option<String>,
     pub(crate) message: String,
 }
 
@@ -135,7 +140,14 @@ struct ContainerStatus {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 struct ContainerState {
+    running: Running,
     terminated: Option<Termination>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Running {
+    started_at: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -211,8 +223,6 @@ impl PodObject {
             uid, namespace, name, ..
         } = &self.metadata;
         let phase = self.phase();
-        let started_at = self.status.start_time.as_ref();
-        let started_at = parse_time(started_at.or(self.metadata.creation_timestamp.as_ref()));
         let of_node = self.status.host_ips.iter().map(|entry| &entry.ip);
         let of_node = of_node.chain([&self.status.host_ip]).filter_map(|ip| parse_ip(ip));
         let mut sources = Vec::from_iter(self.addresses().chain(of_node));
@@ -230,13 +240,28 @@ impl PodObject {
             },
             phase,
             // The clock of the node may be ahead.
-            since: started_at.map_or(now, |at| at.min(now)),
+            since: self.address_owned_since().map_or(now, |at| at.min(now)),
             until: (phase == PodPhase::Gone).then_some(now),
             sources,
             names: self.names(),
             disruption: self.disruption(),
             pre_stop: self.pre_stop(),
         }
+    }
+
+    /// The latest time before which the pod cannot have registered its present address. Its `startTime` can be much earlier: a
+    /// pod may wait for an address, and gets another one when its node reboots.
+    fn address_owned_since(&self) -> Option<Timestamp> {
+        let status = &self.status;
+        let containers = status.container_statuses.iter().chain(&status.init_container_statuses);
+        let starts = containers.filter_map(|container| parse_time(container.state.running.started_at.as_ref()));
+        // The kubelet can report its network after the containers have started, so their starts take precedence.
+        let network = self.condition(NETWORK_CONDITION).filter(|found| found.status == "True");
+        starts
+            .min()
+            .or_else(|| parse_time(network?.changed_at.as_ref()))
+            .or_else(|| parse_time(status.start_time.as_ref()))
+            .or_else(|| parse_time(self.metadata.creation_timestamp.as_ref()))
     }
 
     /// Reads `ContainersReady`, because `Ready` includes Orana's own gate, and turns false when only the node's connection to
@@ -408,6 +433,25 @@ mod tests {
         assert_eq!(format!("{:?}", pod.sources), "[10.1.0.7, 192.168.0.1, fd00::7]");
         assert_eq!(pod.since, NOW - Duration::from_mins(1));
         assert_eq!(pod.disruption, Some(Disruption::OutOfMemory(NOW)));
+    }
+
+    #[test]
+    fn a_pod_owns_its_address_from_the_latest_known_start() {
+        let minute = |minute: u32| format!("2027-01-15T07:{minute}:00Z");
+        for (has_network, container_starts, minutes_ago) in [
+            ("False", &[][..], 50),
+            ("True", &[], 20),
+            ("True", &[45, 30], 30),
+            ("True", &[50], 10),
+        ] {
+            let running = |at: &u32| json!({"state": {"running": {"startedAt": minute(*at)}}});
+            let pod = record(json!({"status": {
+                "startTime": minute(10),
+                "conditions": [{"type": NETWORK_CONDITION, "status": has_network, "lastTransitionTime": minute(40)}],
+                "containerStatuses": Vec::from_iter(container_starts.iter().map(running)),
+            }}));
+            assert_eq!(pod.since, NOW - Duration::from_mins(minutes_ago));
+        }
     }
 
     #[test]

@@ -1,8 +1,13 @@
 //! Decides what the record of an IP address becomes when a pod is seen there. Events can be late or repeated, and a finished
 //! pod still shows an address that another pod has by now.
 
+use std::time::Duration;
+
 use orana_core::Timestamp;
 use orana_state::pod::{Pod, PodPhase};
+
+/// How far the clock of a node may be ahead of Orana's.
+pub(crate) const MAX_CLOCK_SKEW: Duration = Duration::from_secs(30);
 
 /// What to write to the record of an address.
 #[derive(Debug, PartialEq)]
@@ -32,13 +37,13 @@ pub(crate) fn record_change(stored: Option<&Pod>, seen: Pod) -> RecordChange {
         },
         // Nothing tells when this pod gave up the address, or what has had it since.
         _ if seen.phase == PodPhase::Gone => RecordChange::Keep,
-        None => RecordChange::Write(seen),
+        None => RecordChange::Write(allowing_skew(seen, None)),
         Some(stored) => {
             let has_outlived = stored.phase.is_ending() && !seen.phase.is_ending();
             if seen.since < stored.since && !has_outlived {
                 RecordChange::Keep
             } else if stored.phase == PodPhase::Gone {
-                RecordChange::Write(seen)
+                RecordChange::Write(allowing_skew(seen, stored.until))
             } else {
                 RecordChange::Replace {
                     ended: ended(stored.clone(), seen.since).into(),
@@ -49,8 +54,24 @@ pub(crate) fn record_change(stored: Option<&Pod>, seen: Pod) -> RecordChange {
     }
 }
 
+/// Moves the start of a pod back, but not into the time in which a previous pod had the address.
+fn allowing_skew(pod: Pod, free_since: Option<Timestamp>) -> Pod {
+    let earliest = pod.since - MAX_CLOCK_SKEW;
+    Pod {
+        since: free_since.unwrap_or(earliest).clamp(earliest, pod.since),
+        ..pod
+    }
+}
+
 /// A later state of the same pod.
 fn continued(stored: &Pod, seen: Pod) -> Pod {
+    // A pod that has lost its address can get the same one again.
+    if stored.phase == PodPhase::Gone && !seen.phase.is_ending() {
+        return Pod {
+            since: stored.since,
+            ..seen
+        };
+    }
     let phase = match (stored.phase, seen.phase) {
         (PodPhase::Gone, _) => PodPhase::Gone,
         (before, next) if before.is_ending() && !next.is_ending() => before,
@@ -93,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pod_never_returns_from_its_end() {
+    fn a_pod_never_returns_from_its_termination() {
         for (stored, seen, expected) in [
             (Ready, Ready, None),
             (Starting, Ready, Some(Ready)),
@@ -104,6 +125,7 @@ mod tests {
             (TERMINATING, Ready, None),
             (TERMINATING, Gone, Some(Gone)),
             (Gone, TERMINATING, None),
+            (Gone, Starting, Some(Starting)),
         ] {
             // A pod whose node's clock is ahead has another start each time that it is seen.
             let change = record_change(Some(&pod("a", stored, 10)), pod("a", seen, 20));
@@ -120,7 +142,9 @@ mod tests {
         };
         for (stored, seen, expected) in [
             (None, pod("b", Gone, 20), Keep),
-            (None, pod("b", Ready, 20), Write(pod("b", Ready, 20))),
+            (None, pod("b", Ready, 40), Write(pod("b", Ready, 10))),
+            (Some(Gone), pod("b", Ready, 60), Write(pod("b", Ready, 50))),
+            (Some(Gone), pod("b", Ready, 90), Write(pod("b", Ready, 60))),
             (Some(Ready), pod("b", Gone, 20), Keep),
             (Some(Ready), pod("b", Ready, 5), Keep),
             (Some(Gone), pod("b", TERMINATING, 5), Keep),

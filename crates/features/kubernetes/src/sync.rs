@@ -7,13 +7,14 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use futures_util::future::join_all;
 use orana_catalog::{Instance, UnrestrictedView};
+use orana_core::Timestamp;
 use orana_kernel::{SystemCaller, record_change as change_of_records};
 use orana_member::simulation::{Bug, has_bug};
 use orana_state::pod::{Pod, PodApiFailure};
 use orana_state::{Area, CommandAction, Record, RecordWrite, ServiceDirectory};
 use orana_transport::{ApiError, ApiResult};
 
-use crate::record::{RecordChange, record_change};
+use crate::record::{RecordChange, ended, record_change};
 
 const MAX_WRITES_PER_COMMAND: usize = 500;
 
@@ -28,9 +29,7 @@ pub(crate) struct PodWrites {
 impl PodWrites {
     /// Notes that `seen` has the address `host`. A later call wins.
     pub(crate) fn add(&mut self, system: &SystemCaller, host: String, seen: Pod) {
-        let in_state = system.member().read(|state| state.pod_at(&host));
-        let pending = self.latest.get(&host);
-        match record_change(pending.or(in_state.as_ref()), seen) {
+        match record_change(self.pod_at(system, &host).as_ref(), seen) {
             RecordChange::Keep => {}
             RecordChange::Write(pod) => {
                 let is_replaced = |earlier: &Pod| earlier.identity.uid != pod.identity.uid;
@@ -45,10 +44,21 @@ impl PodWrites {
         }
     }
 
-    pub(crate) async fn commit(self, system: &SystemCaller) -> ApiResult<()> {
-        if !has_bug(Bug::ForgottenPod) {
-            write_pods(system, self.ended).await?;
+    /// Notes that the pod with this `uid` no longer has the address `host`.
+    pub(crate) fn release(&mut self, system: &SystemCaller, host: String, uid: &str, now: Timestamp) {
+        let own = self.pod_at(system, &host).filter(|pod| pod.identity.uid == uid);
+        if let Some(pod) = own.filter(|_| !has_bug(Bug::ForgottenPod)) {
+            self.add(system, host, ended(pod, now));
         }
+    }
+
+    fn pod_at(&self, system: &SystemCaller, host: &str) -> Option<Pod> {
+        let pending = self.latest.get(host).cloned();
+        pending.or_else(|| system.member().read(|state| state.pod_at(host)))
+    }
+
+    pub(crate) async fn commit(self, system: &SystemCaller) -> ApiResult<()> {
+        write_pods(system, self.ended).await?;
         write_pods(system, self.latest).await
     }
 }
@@ -69,11 +79,11 @@ async fn write_records(system: &SystemCaller, writes: Vec<RecordWrite>) -> ApiRe
     Ok(())
 }
 
-/// Replaces each recorded pod for which `change` returns a new one.
-pub(crate) async fn rewrite_pods(system: &SystemCaller, change: impl Fn(Pod) -> Option<Pod>) -> ApiResult<()> {
+/// Replaces each recorded pod for which `change`, given its address, returns a new one.
+pub(crate) async fn rewrite_pods(system: &SystemCaller, change: impl Fn(&str, Pod) -> Option<Pod>) -> ApiResult<()> {
     let state = system.member().clone_state();
     let hosts = state.record_names(Area::Pods, &[]);
-    let changed = hosts.filter_map(|host| Some((host.to_owned(), change(state.pod_at(host)?)?)));
+    let changed = hosts.filter_map(|host| Some((host.to_owned(), change(host, state.pod_at(host)?)?)));
     let changed = BTreeMap::from_iter(changed);
     drop(state);
     write_pods(system, changed).await

@@ -3,7 +3,6 @@
 //! A quiet cluster and a dead connection look the same, so each watch request lasts only a few seconds. Each new leader starts
 //! with a list, because it must not write older pods than its predecessor has.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +16,7 @@ use orana_transport::{ApiError, ApiResult};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::Kubernetes;
+use crate::addresses::PodAddresses;
 use crate::api::{PodApi, PodApiError, PodEvent};
 use crate::object::PodObject;
 use crate::record::ended;
@@ -53,6 +53,7 @@ struct PodWatch<'w> {
     system: &'w SystemCaller,
     /// The resource version up to which the records are current; `None` if the pods have to be listed.
     version: Option<String>,
+    addresses: PodAddresses,
     /// The latest response, or the start of the term.
     heard: Instant,
     cleaned: Instant,
@@ -101,7 +102,7 @@ async fn forget_pods(system: &SystemCaller) -> ApiResult<()> {
         phase: PodPhase::Unknown,
         ..pod
     };
-    rewrite_pods(system, |pod| pod.phase.is_out_of_service().then(|| unknown(pod))).await?;
+    rewrite_pods(system, |_, pod| pod.phase.is_out_of_service().then(|| unknown(pod))).await?;
     delete_pods(system, |_| true).await?;
     set_failure(system, WATCH_FAILURE, None).await?;
     set_failure(system, GATE_FAILURE, None).await.map(drop)
@@ -126,6 +127,7 @@ impl Kubernetes {
                 api: api.as_ref(),
                 system: &system,
                 version: None,
+                addresses: PodAddresses::default(),
                 heard: Instant::now(),
                 cleaned: Instant::now(),
             };
@@ -174,14 +176,13 @@ impl PodWatch<'_> {
         // The previous leader's last writes must be in the state, because pods are compared with it.
         self.feature.kernel.catch_up().await?;
         let listed_at = wall_time();
-        let mut uids = HashSet::new();
+        self.addresses = PodAddresses::default();
         let mut token = None;
         let version = loop {
             let page = in_time(self.api.list(token)).await?;
             self.heard = Instant::now();
             let mut writes = PodWrites::default();
             for pod in &page.pods {
-                uids.insert(pod.uid().to_owned());
                 self.observe(pod, pod.to_record(wall_time()), &mut writes);
             }
             writes.commit(self.system).await?;
@@ -190,12 +191,15 @@ impl PodWatch<'_> {
                 break page.version;
             }
         };
-        self.feature.gates.retain(|uid| uids.contains(uid));
+        self.feature.gates.retain(|uid| self.addresses.contains(uid));
         // During an outage, a VM or another cluster's pod may have taken over the address of a deleted pod.
         let failure = self.system.member().read(|state| state.pod_api_failure(WATCH_FAILURE));
         let gone_at = failure.map_or(listed_at, |failure| failure.since);
-        let is_deleted = |pod: &Pod| pod.phase != PodPhase::Gone && !uids.contains(&pod.identity.uid);
-        rewrite_pods(self.system, |pod| is_deleted(&pod).then(|| ended(pod, gone_at))).await?;
+        let end_if_absent = |host: &str, pod: Pod| {
+            let is_absent = pod.phase != PodPhase::Gone && !self.addresses.has_address(&pod.identity.uid, host);
+            is_absent.then(|| ended(pod, gone_at))
+        };
+        rewrite_pods(self.system, end_if_absent).await?;
         if set_failure(self.system, WATCH_FAILURE, None).await? {
             tracing::info!("the Kubernetes API server responds again");
         }
@@ -244,10 +248,17 @@ impl PodWatch<'_> {
         }
     }
 
-    fn observe(&self, pod: &PodObject, record: Pod, writes: &mut PodWrites) {
+    fn observe(&mut self, pod: &PodObject, record: Pod, writes: &mut PodWrites) {
         self.feature.gates.observe(pod, &record);
-        for address in pod.addresses().filter(|_| !pod.uses_host_network()) {
+        let mut addresses = Vec::from_iter(pod.addresses());
+        for address in addresses.iter().filter(|_| !pod.uses_host_network()) {
             writes.add(self.system, address.to_string(), record.clone());
+        }
+        if record.phase == PodPhase::Gone {
+            addresses.clear();
+        }
+        for address in self.addresses.replace(pod.uid(), &addresses) {
+            writes.release(self.system, address.to_string(), pod.uid(), wall_time());
         }
     }
 
@@ -284,6 +295,6 @@ impl PodWatch<'_> {
             phase: PodPhase::Unknown,
             ..pod
         };
-        rewrite_pods(self.system, |pod| pod.phase.is_unready().then(|| unknown(pod))).await
+        rewrite_pods(self.system, |_, pod| pod.phase.is_unready().then(|| unknown(pod))).await
     }
 }

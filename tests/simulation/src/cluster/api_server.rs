@@ -29,7 +29,7 @@ pub(crate) struct ApiServer;
 #[derive(Clone)]
 struct Event {
     at: Time,
-    pod: usize,
+    uid: usize,
     object: PodObject,
     is_deletion: bool,
 }
@@ -46,16 +46,23 @@ pub(crate) fn with_pods<T>(access: impl FnOnce(&mut PodCluster) -> T) -> T {
 pub(crate) fn publish(index: usize) {
     let version = EVENTS.with_borrow(Vec::len) + 1;
     let event = with_pods(|cluster| {
-        let pod = &mut cluster.pods[index];
-        pod.version = version;
+        cluster.pods[index].version = version;
+        let pod = &cluster.pods[index];
         let (_, stage) = pod.stage_at(now()).expect("the pod exists");
-        let started = chrono::DateTime::from_timestamp((EPOCH + pod.stages[0].0).as_secs() as i64, 0);
+        let start_of = |index: usize| {
+            let seconds = (EPOCH + cluster.pods[index].stages[0].0).as_secs() as i64;
+            chrono::DateTime::from_timestamp(seconds, 0)
+                .expect("a valid time")
+                .to_rfc3339()
+        };
+        // The kubelet can clear the address of a pod before the pod is deleted.
+        let has_address = stage != Stage::Rebooted && (stage != Stage::Deleted || one_in(2));
         let condition = |kind, is_true| json!({"type": kind, "status": if is_true { "True" } else { "False" }});
         let object = json!({
             "metadata": {
-                "uid": index.to_string(),
+                "uid": pod.uid.to_string(),
                 "namespace": "default",
-                "name": format!("pod-{index}"),
+                "name": format!("pod-{}", pod.uid),
                 "resourceVersion": version.to_string(),
                 "labels": {"app": if pod.is_provider { "shop" } else { "report" }},
                 "deletionTimestamp": (stage == Stage::Terminating).then_some("soon"),
@@ -63,8 +70,9 @@ pub(crate) fn publish(index: usize) {
             "spec": {"readinessGates": Vec::from_iter(pod.is_provider.then(|| json!({"conditionType": GATE_CONDITION})))},
             "status": {
                 "phase": "Running",
-                "startTime": started.expect("a valid time").to_rfc3339(),
-                "podIPs": [{"ip": pod.host.to_string()}],
+                "startTime": start_of(pod.uid),
+                "containerStatuses": [{"state": {"running": {"startedAt": start_of(index)}}}],
+                "podIPs": Vec::from_iter(has_address.then(|| json!({"ip": pod.host.to_string()}))),
                 "conditions": [
                     condition("ContainersReady", matches!(stage, Stage::Ready | Stage::Terminating)),
                     condition(GATE_CONDITION, pod.gate_opened.is_some()),
@@ -73,7 +81,7 @@ pub(crate) fn publish(index: usize) {
         });
         Event {
             at: now(),
-            pod: index,
+            uid: pod.uid,
             object: serde_json::from_value(object).expect("a valid pod"),
             is_deletion: stage == Stage::Deleted,
         }
@@ -127,7 +135,7 @@ impl PodApi for ApiServer {
                 serde_json::from_str(&token).expect("a token")
             });
             let latest =
-                std::collections::BTreeMap::from_iter(events[..version].iter().map(|event| (event.pod, event)));
+                std::collections::BTreeMap::from_iter(events[..version].iter().map(|event| (event.uid, event)));
             let existing = Vec::from_iter(latest.into_values().filter(|event| !event.is_deletion));
             let end = existing.len().min(start + PAGE_SIZE);
             Ok(PodPage {
@@ -154,10 +162,11 @@ impl PodApi for ApiServer {
     fn patch_status(&self, _: String, patch: Value) -> BoxFuture<'_, Result<(), PodApiError>> {
         Box::pin(async move {
             connect().await?;
-            let index: usize = patch["metadata"]["uid"]
+            let uid: usize = patch["metadata"]["uid"]
                 .as_str()
                 .and_then(|uid| uid.parse().ok())
                 .expect("a UID");
+            let index = with_pods(|cluster| cluster.pods.iter().rposition(|pod| pod.uid == uid)).expect("a pod");
             let (stage, version, was_open) = with_pods(|cluster| {
                 let pod = &cluster.pods[index];
                 (pod.stage_at(now()), pod.version.to_string(), pod.gate_opened.is_some())

@@ -99,7 +99,7 @@ fn may_be_listed(history: &History, cluster: &PodCluster, pod: &KubernetesPod, a
     }
     // Nothing tells a registration that follows the deletion from that of a new owner of the address. The same holds for one
     // that the leader has received while it could not watch, or that a fault has made it apply again.
-    stage == Stage::Deleted
+    matches!(stage, Stage::Deleted | Stage::Rebooted)
         && (registration.end >= since
             || since - pod.stages[0].0 < NOTICE_TIME
             || is_api_doubtful(NOTICED_OUTAGE, registration.start)

@@ -9,8 +9,10 @@ use super::history::ListView;
 
 #[derive(Default)]
 pub(crate) struct PodCluster {
-    /// The position of a pod is its UID.
+    /// A pod has one entry for each address that it gets.
     pub(crate) pods: Vec<KubernetesPod>,
+    /// The positions of the pods that have lost their address, and are waiting for another one.
+    pub(crate) rebooted: Vec<usize>,
     /// When the API server did not respond.
     pub(crate) outages: Vec<Range<Time>>,
     pub(crate) lists: Vec<ListView>,
@@ -19,6 +21,8 @@ pub(crate) struct PodCluster {
 }
 
 pub(crate) struct KubernetesPod {
+    /// The position of the pod's first entry.
+    pub(crate) uid: usize,
     pub(crate) host: Ipv4Addr,
     /// False for a pod of another application, which only takes the address.
     pub(crate) is_provider: bool,
@@ -39,6 +43,8 @@ pub(crate) enum Stage {
     Failing,
     Terminating,
     Deleted,
+    /// It still exists, but a reboot of its node has taken its address and killed its process.
+    Rebooted,
 }
 
 impl KubernetesPod {

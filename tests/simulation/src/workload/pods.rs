@@ -1,5 +1,5 @@
-//! The workload of a Kubernetes world: pods start, fail their probes, terminate, crash and outlive their deletion, and others
-//! take over their addresses. Two instances on VMs keep the service above its minimum.
+//! The workload of a Kubernetes world: pods start, fail their probes, terminate, crash, move and outlive their deletion, and
+//! others take over their addresses. Two instances on VMs keep the service above its minimum.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -90,10 +90,14 @@ fn enter(index: usize, stage: Stage) {
 /// Runs one pod after the other at an address. The last one keeps running.
 async fn run_pods(site: Rc<Site>, host: Rc<Host>, end: Time) {
     loop {
-        wait(millis(0..2_000)).await;
-        let is_provider = !one_in(3);
-        let index = with_pods(|cluster| {
+        // A successor ends its predecessor's record too, so some addresses must stay free.
+        wait(millis(pick(&[0..2_000, 0..2_000, 10_000..20_000]))).await;
+        let (index, is_provider) = with_pods(|cluster| {
+            let earlier = cluster.rebooted.pop().map(|index| &cluster.pods[index]);
+            let is_provider = earlier.map_or_else(|| !one_in(3), |pod| pod.is_provider);
+            let uid = earlier.map_or(cluster.pods.len(), |pod| pod.uid);
             cluster.pods.push(KubernetesPod {
+                uid,
                 host: host.ip,
                 is_provider,
                 stages: Vec::new(),
@@ -102,7 +106,7 @@ async fn run_pods(site: Rc<Site>, host: Rc<Host>, end: Time) {
                 gate_opened: None,
                 version: 0,
             });
-            cluster.pods.len() - 1
+            (cluster.pods.len() - 1, is_provider)
         });
         enter(index, Stage::Starting);
         wait(millis(200..3_000)).await;
@@ -120,7 +124,7 @@ async fn run_pods(site: Rc<Site>, host: Rc<Host>, end: Time) {
         if now() >= end {
             wait(script::FOREVER).await;
         }
-        match random(0..4) {
+        match random(0..5) {
             // A forced deletion leaves the process running.
             0 => {
                 enter(index, Stage::Deleted);
@@ -128,6 +132,10 @@ async fn run_pods(site: Rc<Site>, host: Rc<Host>, end: Time) {
             }
             // The process is killed at once, and its lease outlives it.
             1 => enter(index, Stage::Deleted),
+            2 => {
+                enter(index, Stage::Rebooted);
+                with_pods(|cluster| cluster.rebooted.push(index));
+            }
             _ => {
                 enter(index, Stage::Terminating);
                 wait(millis(0..12_000)).await;

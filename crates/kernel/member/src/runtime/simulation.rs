@@ -64,7 +64,7 @@ pub enum Bug {
     BlindRollout,
     /// The readiness gate takes every response of a readiness endpoint for a pass.
     EagerGate,
-    /// A new pod replaces the record of its predecessor at the address before that pod's instances are hidden.
+    /// The record of a pod stays as it is after the pod has given up its address.
     ForgottenPod,
 }
 
