@@ -1,4 +1,4 @@
-//! HAProxy as the single Nacos address of a cluster, with the balancing and the checks of `deploy/haproxy.cfg`.
+//! HAProxy as the single Nacos address of a cluster, with the balancing and the checks of `orana init --behind-proxy`.
 
 use std::fmt::Write;
 use std::fs;

@@ -1,6 +1,6 @@
 //! Three members from `orana init` behind HAProxy, each on a host of its own, and the faults that they can have.
 //!
-//! The addresses are those of `deploy/haproxy.cfg`, so that file runs unchanged. They exist only in the private network.
+//! HAProxy runs the generated `haproxy.cfg` unchanged. The addresses exist only in the private network.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -86,12 +86,12 @@ impl ReferenceCluster {
         network::create_switch(OPERATOR)?;
         let addresses = MEMBERS.map(|(_, address)| address.to_string()).join(",");
         let mut init = Command::new(paths::orana_binary()?);
-        init.args(["init", "--members", &addresses, "--also", &PROXY.to_string()]);
+        init.args(["init", "--members", &addresses, "--behind-proxy", &PROXY.to_string()]);
         output_of(init.current_dir(dir), "")?;
 
         let members = MEMBERS.iter().map(|(name, address)| Member::start(dir, name, *address));
         let members = members.collect::<Result<Vec<_>>>()?;
-        let config = paths::repository().join("deploy/haproxy.cfg").display().to_string();
+        let config = dir.join("orana-cluster/haproxy.cfg").display().to_string();
         // Without `-n`, HAProxy allocates memory for as many connections as the host allows.
         let arguments = ["-db", "-n", "1000", "-f", &config].map(str::to_owned);
         let mut cli = OperatorCli {
@@ -158,7 +158,8 @@ impl Member {
     fn start(dir: &Path, name: &'static str, address: Ipv4Addr) -> Result<Member> {
         let files = dir.join("orana-cluster").join(address.to_string());
         let config = files.join("orana.toml");
-        fs::write(&config, settings_behind_proxy(&fs::read_to_string(&config)?))?;
+        let faster_deployments = format!("drain-apply-other = \"{}s\"\n", APPLY_TIME.as_secs());
+        fs::write(&config, fs::read_to_string(&config)? + &faster_deployments)?;
         let disk = MemoryDisk::mount(&format!("chaos-{name}"), DISK_MIB)?;
         let mut arguments = vec!["server".to_owned()];
         for (flag, path) in [
@@ -199,17 +200,6 @@ impl Member {
     pub(super) fn free_disk(&self) -> Result<()> {
         self.disk.resize(DISK_MIB)
     }
-}
-
-/// Changes the settings of `orana init` as the manual says for a load balancer and for faster deployments.
-fn settings_behind_proxy(generated: &str) -> String {
-    // With `client-address`, Curator would learn the members' addresses and bypass the proxy.
-    let kept = Vec::from_iter(generated.lines().filter(|line| !line.starts_with("client-address")));
-    format!(
-        "{}\ntrusted-proxies = [\"{PROXY}\"]\ndrain-apply-other = \"{}s\"\n",
-        kept.join("\n"),
-        APPLY_TIME.as_secs()
-    )
 }
 
 impl Daemon {

@@ -6,13 +6,14 @@ mod settings;
 
 use std::fs::{self, DirBuilder};
 use std::io;
+use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use orana_tls::{CertificateRequest, TlsError, create_certificates};
 
-use self::plan::{CA_FILE, ClusterPlan, PLAN_FILE, url_host};
+use self::plan::{CA_FILE, ClusterPlan, HAPROXY_FILE, PLAN_FILE, url_host};
 use crate::failure::{CommandError, FailureKind};
 use crate::terminal::print;
 
@@ -28,6 +29,7 @@ run and the files of existing members are kept.
 
 Examples:
   orana init --members a,b,c
+  orana init --members a,b,c --behind-proxy 10.0.0.5 --also registry.example.com
   orana init --members 10.0.0.1,10.0.0.2,10.0.0.3 --also registry.example.com --anonymous zookeeper")]
 pub(crate) struct InitCommand {
     /// Host names or IP addresses of all members, reachable by both peers and clients
@@ -36,6 +38,9 @@ pub(crate) struct InitCommand {
     /// Additional names or IP addresses that clients connect to, such as a load balancer's
     #[arg(long, value_name = "NAME,IP…", value_delimiter = ',')]
     also: Vec<String>,
+    /// IP addresses of the HAProxy hosts in front of the members. Also writes haproxy.cfg
+    #[arg(long, value_name = "IP,…", value_delimiter = ',')]
+    behind_proxy: Vec<IpAddr>,
     /// Protocols that allow anonymous clients, for example while migrating from ZooKeeper. dubbo also opens its port
     #[arg(long, value_name = "PROTOCOL,…", value_delimiter = ',')]
     #[arg(value_parser = ["zookeeper", "nacos", "eureka", "dubbo", "http"])]
@@ -55,6 +60,7 @@ impl InitCommand {
         let asked = ClusterPlan {
             members: self.members,
             also: self.also,
+            behind_proxy: self.behind_proxy,
             anonymous: self.anonymous,
             tls_logins: self.tls_logins,
         };
@@ -130,7 +136,7 @@ fn missing_hosts(out: &Path, plan: &ClusterPlan) -> Result<Vec<String>, CommandE
 fn write_hosts(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), CommandError> {
     let request = CertificateRequest {
         members: new.to_vec(),
-        aliases: plan.also.clone(),
+        aliases: plan.aliases(),
         clients: Vec::new(),
     };
     let created = create_certificates(out, &request).map_err(|error| match error {
@@ -144,6 +150,10 @@ fn write_hosts(out: &Path, plan: &ClusterPlan, new: &[String]) -> Result<(), Com
     let ca = out.join(CA_FILE);
     if !ca.exists() {
         fs::copy(created.ca.join("ca.pem"), &ca).map_err(|error| cannot("write", &ca, error))?;
+    }
+    if !plan.behind_proxy.is_empty() {
+        let file = out.join(HAPROXY_FILE);
+        fs::write(&file, settings::render_haproxy(plan)).map_err(|error| cannot("write", &file, error))?;
     }
     let file = out.join(PLAN_FILE);
     let text = toml::to_string(plan).map_err(|error| cannot("write", &file, error))?;
@@ -168,7 +178,7 @@ fn arrange_host(directory: &Path, settings: &str) -> io::Result<()> {
 fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&ClusterPlan>) -> String {
     let out = out.display();
     let mut lines = Vec::new();
-    if earlier.is_none() && plan.anonymous.iter().any(|protocol| protocol == "zookeeper") {
+    if earlier.is_none() && plan.allows_anonymous("zookeeper") {
         lines.push(
             "\nTo take over the data directory of a ZooKeeper, leave out `systemctl` below, and start the servers \
              after\n`orana import`. Servers that start before it form an empty cluster."
@@ -182,6 +192,16 @@ fn next_steps(out: &Path, plan: &ClusterPlan, new: &[String], earlier: Option<&C
         lines.push(format!(
             "  ssh {name} 'chown -R orana: {CONFIG_DIRECTORY}/certificates && systemctl enable --now orana'"
         ));
+    }
+    if !plan.behind_proxy.is_empty() {
+        lines.push(
+            "\nGive HAProxy its configuration. This replaces the current one, with any changes of yours:\n".to_owned(),
+        );
+    }
+    for proxy in &plan.behind_proxy {
+        let host = url_host(&proxy.to_string());
+        lines.push(format!("  scp {out}/{HAPROXY_FILE} {host}:/etc/haproxy/haproxy.cfg"));
+        lines.push(format!("  ssh {proxy} systemctl reload-or-restart haproxy"));
     }
     if earlier.is_some() {
         lines.push(

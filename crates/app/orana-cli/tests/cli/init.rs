@@ -56,6 +56,19 @@ fn a_second_run_adds_a_member_and_changes_nothing_else() {
 }
 
 #[test]
+fn a_second_run_adds_its_member_to_haproxy() {
+    let root = directory();
+    let init = |arguments: &[&str]| orana(&[&["init", "--out", text(root.path())], arguments].concat());
+    assert_eq!(init(&["--members", "a,b,c", "--behind-proxy", "10.0.0.5"]).0, 0);
+    let (code, printed, error) = init(&["--members", "a,b,c,d"]);
+    assert_eq!(code, 0, "{error}");
+    assert!(printed.contains("haproxy.cfg 10.0.0.5:/etc/haproxy"), "{printed}");
+    let read = |file: &str| fs::read_to_string(root.path().join(file)).expect(file);
+    assert_eq!(read("haproxy.cfg").matches("server d d\n").count(), 2);
+    assert!(read("d/orana.toml").contains("\ntrusted-proxies = \"10.0.0.5\"\n"));
+}
+
+#[test]
 fn only_the_host_of_the_member_can_create_the_administrator_and_needs_no_option() {
     let root = directory();
     assert_eq!(orana(&["init", "--members", "a", "--out", text(root.path())]).0, 0);

@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 pub(super) const PLAN_FILE: &str = "init.toml";
 /// The certificate of the CA, for clients.
 pub(super) const CA_FILE: &str = "ca.pem";
+pub(super) const HAPROXY_FILE: &str = "haproxy.cfg";
 /// The entries beside the directories of the hosts.
-const RESERVED_NAMES: [&str; 4] = [PLAN_FILE, CA_FILE, "authority", "clients"];
+const RESERVED_NAMES: [&str; 5] = [PLAN_FILE, CA_FILE, HAPROXY_FILE, "authority", "clients"];
 
 /// The options of `orana init`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +18,7 @@ const RESERVED_NAMES: [&str; 4] = [PLAN_FILE, CA_FILE, "authority", "clients"];
 pub(super) struct ClusterPlan {
     pub(super) members: Vec<String>,
     pub(super) also: Vec<String>,
+    pub(super) behind_proxy: Vec<IpAddr>,
     pub(super) anonymous: Vec<String>,
     pub(super) tls_logins: bool,
 }
@@ -26,6 +28,7 @@ impl ClusterPlan {
     /// message for the operator.
     pub(super) fn complete(self, earlier: Option<&ClusterPlan>) -> Result<ClusterPlan, String> {
         self.check_members()?;
+        self.check_proxies(earlier.map_or(&self.behind_proxy, |earlier| &earlier.behind_proxy))?;
         let Some(earlier) = earlier else {
             return Ok(self);
         };
@@ -47,6 +50,10 @@ impl ClusterPlan {
         let changes = [
             ("--also", !self.also.is_empty() && self.also != earlier.also),
             (
+                "--behind-proxy",
+                !self.behind_proxy.is_empty() && self.behind_proxy != earlier.behind_proxy,
+            ),
+            (
                 "--anonymous",
                 !self.anonymous.is_empty() && self.anonymous != earlier.anonymous,
             ),
@@ -62,6 +69,31 @@ impl ClusterPlan {
             members: self.members,
             ..earlier.clone()
         })
+    }
+
+    pub(super) fn allows_anonymous(&self, protocol: &str) -> bool {
+        self.anonymous.iter().any(|name| name == protocol)
+    }
+
+    /// The names in the certificate of each member, besides its own.
+    pub(super) fn aliases(&self) -> Vec<String> {
+        let proxies = self.behind_proxy.iter().map(ToString::to_string);
+        let unlisted = proxies.filter(|proxy| !self.also.contains(proxy));
+        self.also.iter().cloned().chain(unlisted).collect()
+    }
+
+    fn check_proxies(&self, proxies: &[IpAddr]) -> Result<(), String> {
+        for proxy in proxies {
+            let problem = if self.members.iter().any(|name| name.parse() == Ok(*proxy)) || proxy.is_loopback() {
+                "is the host of a member, whose ports HAProxy would need; run HAProxy on another host"
+            } else if proxy.is_unspecified() {
+                "is not an address from which HAProxy connects to the members"
+            } else {
+                continue;
+            };
+            return Err(format!("`{proxy}` in `--behind-proxy` {problem}"));
+        }
+        Ok(())
     }
 
     /// The certificates check the syntax of the names.
@@ -131,6 +163,27 @@ mod tests {
         for members in ["localhost", "a.example.com,10.0.0.2,fd00::3"] {
             assert_eq!(plan(members).complete(None), Ok(plan(members)));
         }
+    }
+
+    #[test]
+    fn a_proxy_needs_a_host_of_its_own_and_stays_for_later_runs() {
+        let behind = |members, proxy: &str| ClusterPlan {
+            behind_proxy: vec![proxy.parse().unwrap()],
+            ..plan(members)
+        };
+        let earlier = behind("a,10.0.0.2", "10.0.0.5");
+        for (asked, earlier, expected) in [
+            (behind("a,10.0.0.2", "10.0.0.2"), None, "host of a member"),
+            (behind("a", "127.0.0.1"), None, "host of a member"),
+            (behind("a", "0.0.0.0"), None, "not an address"),
+            (plan("a,10.0.0.5"), Some(&earlier), "host of a member"),
+            (behind("a,b", "10.0.0.6"), Some(&earlier), "`--behind-proxy` differs"),
+        ] {
+            let rejection = asked.complete(earlier).unwrap_err();
+            assert!(rejection.contains(expected), "{rejection}");
+        }
+        assert_eq!(plan("a,b").complete(Some(&earlier)), Ok(behind("a,b", "10.0.0.5")));
+        assert_eq!(earlier.aliases(), ["10.0.0.5"]);
     }
 
     #[test]

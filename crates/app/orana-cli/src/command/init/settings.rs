@@ -1,8 +1,13 @@
-//! The file `orana.toml` of one host. It is a template, because its comments are for the operator to keep.
+//! The file `orana.toml` of one host, and `haproxy.cfg`. They are templates, because their comments are for the operator to keep.
 
 use super::plan::{ClusterPlan, is_ipv6, url_host};
 
 const TEMPLATE: &str = include_str!("orana.toml.template");
+const HAPROXY_TEMPLATE: &str = include_str!("haproxy.cfg.template");
+
+/// ZooKeeper, Nacos over HTTP and gRPC, Eureka, and the HTTP API.
+const CLIENT_PORTS: [u16; 5] = [2181, 8848, 9848, 8761, 7710];
+const DUBBO_PORT: u16 = 9090;
 
 /// The protocols of applications whose protocol has passwords.
 const APPLICATION_PROTOCOLS: &str = "zookeeper,nacos,eureka";
@@ -17,8 +22,8 @@ pub(super) fn render(plan: &ClusterPlan, host: &str) -> String {
     } else {
         plan.anonymous.join(",")
     };
-    let dubbo = if plan.anonymous.iter().any(|protocol| protocol == "dubbo") {
-        format!("{any}:9090")
+    let dubbo = if plan.allows_anonymous("dubbo") {
+        format!("{any}:{DUBBO_PORT}")
     } else {
         "off".to_owned()
     };
@@ -30,12 +35,48 @@ pub(super) fn render(plan: &ClusterPlan, host: &str) -> String {
         ("{anonymous}", anonymous),
         ("{dubbo}", dubbo),
         ("{plain-logins}", plain_logins.to_owned()),
+        ("{client-route}", client_route(plan, host)),
     ];
     let mut text = TEMPLATE.to_owned();
     for (placeholder, value) in values {
         text = text.replace(placeholder, &value);
     }
     text
+}
+
+/// The settings that depend on whether clients connect to the members directly.
+fn client_route(plan: &ClusterPlan, host: &str) -> String {
+    if plan.behind_proxy.is_empty() {
+        return format!(
+            "# Dubbo and Curator learn this address from any member, so they find members that you add later.\n\
+             client-address = \"{}:2181\"",
+            url_host(host)
+        );
+    }
+    let proxies = Vec::from_iter(plan.behind_proxy.iter().map(ToString::to_string));
+    format!(
+        "\n# HAProxy passes on the address of each client. Do not set `client-address`: Dubbo and Curator\n\
+         # would learn it, and bypass HAProxy.\n\
+         trusted-proxies = \"{}\"",
+        proxies.join(",")
+    )
+}
+
+/// The configuration of HAProxy, which is the same for all proxies.
+pub(super) fn render_haproxy(plan: &ClusterPlan) -> String {
+    let has_ipv6 = plan.behind_proxy.iter().any(|proxy| proxy.is_ipv6()) || plan.also.iter().any(|name| is_ipv6(name));
+    let (any, options) = if has_ipv6 { ("[::]", " v4v6") } else { ("", "") };
+    let dubbo = plan.allows_anonymous("dubbo").then_some(DUBBO_PORT);
+    let binds = Vec::from_iter(
+        CLIENT_PORTS
+            .into_iter()
+            .chain(dubbo)
+            .map(|port| format!("{any}:{port}")),
+    );
+    let server = |name: &String| format!("    server {name} {}", url_host(name));
+    HAPROXY_TEMPLATE
+        .replace("{binds}", &format!("{}{options}", binds.join(",")))
+        .replace("{servers}", &Vec::from_iter(plan.members.iter().map(server)).join("\n"))
 }
 
 #[cfg(test)]
@@ -76,6 +117,7 @@ mod tests {
         let plan = ClusterPlan {
             members: vec!["fd00::1".to_owned()],
             also: Vec::new(),
+            behind_proxy: vec!["fd00::5".parse().unwrap()],
             anonymous: vec!["zookeeper".to_owned(), "dubbo".to_owned()],
             tls_logins: true,
         };
@@ -84,5 +126,11 @@ mod tests {
         assert_eq!(config.dubbo, "[::]:9090".parse().ok());
         assert_eq!(config.anonymous.map(|open| open.len()), Some(2));
         assert!(config.plain_logins.is_empty());
+        assert_eq!(config.client_address, None);
+        assert_eq!(config.transport.trusted_proxies, ["fd00::5/128".parse().unwrap()]);
+
+        let haproxy = render_haproxy(&plan);
+        assert!(haproxy.contains(",[::]:7710,[::]:9090 v4v6\n"), "{haproxy}");
+        assert_eq!(haproxy.matches("\n    server fd00::1 [fd00::1]\n").count(), 2);
     }
 }
