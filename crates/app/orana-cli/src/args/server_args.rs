@@ -243,7 +243,7 @@ impl ServerArgs {
         };
         let token = self.token.clone().or(context.token);
         if self.user.is_some() || token.is_some() {
-            check_privacy(&target)?;
+            require_privacy(&mut target)?;
         }
         if let Some(user) = self.user.clone() {
             let password = password::of_user(&user)?;
@@ -311,12 +311,17 @@ impl ServerArgs {
     }
 }
 
-/// Fails if other hosts could read credentials, unless the user has allowed that.
-pub(crate) fn check_privacy(target: &ServerTarget) -> Result<(), CommandError> {
+/// Makes sure that no other host can read credentials, unless the user has allowed that. An address without a scheme
+/// gets TLS, and one with `http://` is an error.
+pub(crate) fn require_privacy(target: &mut ServerTarget) -> Result<(), CommandError> {
     if target.is_private() || target.allows_plain {
         return Ok(());
     }
-    let reason = "passwords and tokens are sent over `https://` only; `--allow-plain` sends them without TLS";
+    if target.server.is_encrypted.is_none() {
+        target.tls = Some(TlsClientFiles::default());
+        return Ok(());
+    }
+    let reason = "passwords and tokens are sent over `https://` only; use that, with `--ca ca.pem` for a private CA";
     Err(usage_error(&target.origin(), reason))
 }
 
@@ -406,10 +411,20 @@ mod tests {
             #[command(flatten)]
             server: ServerArgs,
         }
-        for (more, is_sent) in [(None, false), (Some("--allow-plain"), true)] {
-            let arguments = ["orana", "--server", "http://registry:7710", "--token", "t"];
+        for (server, more, expected) in [
+            ("http://registry:7710", None, None),
+            (
+                "http://registry:7710",
+                Some("--allow-plain"),
+                Some("http://registry:7710"),
+            ),
+            ("registry", None, Some("https://registry:7710")),
+            ("registry", Some("--allow-plain"), Some("http://registry:7710")),
+        ] {
+            let arguments = ["orana", "--server", server, "--token", "t"];
             let line: Line = clap::Parser::parse_from(arguments.into_iter().chain(more));
-            assert_eq!(line.server.find_target(&SavedContexts::default()).is_ok(), is_sent);
+            let target = line.server.find_target(&SavedContexts::default()).ok();
+            assert_eq!(target.map(|target| target.origin()).as_deref(), expected, "{server}");
         }
     }
 }

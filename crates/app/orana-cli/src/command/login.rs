@@ -13,7 +13,7 @@ use orana_core::NamespaceId;
 
 use super::context::{discard_session, end_session};
 use crate::args::namespace_args::find_namespace;
-use crate::args::server_args::{ServerArgs, check_privacy, connect, unless_silent};
+use crate::args::server_args::{ServerArgs, connect, require_privacy, unless_silent};
 use crate::connection::contexts::{SavedContext, SavedContexts};
 use crate::connection::server_target::{Credentials, ServerTarget};
 use crate::discovery::registry::block_on;
@@ -68,10 +68,11 @@ impl LoginCommand {
             // The user of the saved session gets a new one.
             uses_browser = name.starts_with("oidc:");
             if !uses_browser {
-                target.credentials = ask_password(&target, name.clone())?;
+                target.credentials = ask_password(name.clone())?;
             }
         }
         if uses_browser {
+            prepare_prompt(&mut target)?;
             target.credentials = ask_personal_token(&target)?;
         }
         if matches!(target.credentials, Credentials::Anonymous) {
@@ -80,7 +81,8 @@ impl LoginCommand {
                 if session.offers_oidc {
                     print::note("this server also offers single sign-on: `orana login --sso`");
                 }
-                target.credentials = ask_password(&target, ask_user()?)?;
+                prepare_prompt(&mut target)?;
+                target.credentials = ask_password(ask_user()?)?;
             }
         }
         if let Credentials::Password { user: name, password } = target.credentials.clone() {
@@ -161,8 +163,14 @@ fn ask_user() -> Result<String, CommandError> {
     name.map_err(|error| CommandError::new(FailureKind::Failed, format!("cannot read the user: {error}")))
 }
 
-fn ask_password(target: &ServerTarget, user: String) -> Result<Credentials, CommandError> {
-    check_privacy(target)?;
+/// Switches to TLS if necessary, and checks the server's certificate before the user types anything.
+fn prepare_prompt(target: &mut ServerTarget) -> Result<(), CommandError> {
+    require_privacy(target)?;
+    target.credentials = Credentials::Anonymous;
+    send(target, &GetSession { session_token: None }).map(drop)
+}
+
+fn ask_password(user: String) -> Result<Credentials, CommandError> {
     let password = password::of_user(&user)?;
     Ok(Credentials::Password { user, password })
 }
@@ -170,7 +178,6 @@ fn ask_password(target: &ServerTarget, user: String) -> Result<Credentials, Comm
 /// The token travels from the console to the terminal, and not a code the other way, so that a link from a stranger
 /// cannot log the stranger in.
 fn ask_personal_token(target: &ServerTarget) -> Result<Credentials, CommandError> {
-    check_privacy(target)?;
     print::note("open this page in a browser, log in, and generate a personal token:");
     print::note(format_args!("{}{PERSONAL_TOKEN_PATH}", target.origin()));
     Ok(Credentials::Token(

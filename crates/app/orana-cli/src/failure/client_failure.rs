@@ -32,6 +32,12 @@ fn server_failure(error: ClientError) -> CommandError {
         HttpError::NotConnected(cause) if cause.kind == HandshakeFailure::Closed => {
             "; if a load balancer has picked a member that is down, try again; otherwise, check the server's TLS settings"
         }
+        HttpError::NotConnected(cause) if cause.kind == HandshakeFailure::UnknownCa => {
+            "; pass the certificate of the cluster's CA with `--ca ca.pem`"
+        }
+        HttpError::NotConnected(cause) if cause.kind == HandshakeFailure::OtherProtocol => {
+            "; this port has no TLS, so enable `http-tls` on the server, or use `http://` and `--allow-plain`"
+        }
         HttpError::NotConnected(_) | HttpError::Closed(_) if error.url.starts_with("https://") => {
             "; check the certificates, and that `orana server` is running there with TLS"
         }
