@@ -12,6 +12,8 @@ use tracing_subscriber::{Layer, fmt, registry};
 
 /// Libraries that log a lot at `info`.
 const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
+/// Warns at each start that the store's cache is small. That is intended, because the state is in memory.
+const SMALL_CACHE_TARGET: &str = "lsm_tree::tree";
 /// In the server, the SDK only makes dry runs and test calls. Their answers contain its warnings.
 const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_routing", "orana_discovery"];
 /// Warns ten times per second about each member that is not reachable. `orana_member` logs the same once.
@@ -62,6 +64,7 @@ fn targets(ours: LevelFilter) -> Targets {
     Targets::new()
         .with_default(ours)
         .with_targets(NOISY_TARGETS.iter().map(|target| (*target, limited(LevelFilter::WARN))))
+        .with_target(SMALL_CACHE_TARGET, limited(LevelFilter::ERROR))
         .with_targets(SDK_TARGETS.map(|target| (target, limited(LevelFilter::OFF))))
         .with_target(HTTP2_TARGET, ours.min(LevelFilter::INFO))
         .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR))

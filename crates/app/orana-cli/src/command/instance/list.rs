@@ -162,7 +162,11 @@ fn http_registrations(server: &ServerArgs, service: &Service) -> Result<Vec<List
         return Ok(Vec::new());
     }
     let api = server.api(RESPONSE_TIMEOUT)?;
-    server.wait(async { Ok(api.instances(&service.name).await?.instances) })
+    match server.wait(async { Ok(api.instances(&service.name).await?.instances) }) {
+        // A viewer may see the instances, but may not use the API of applications.
+        Err(CommandError::Message(FailureKind::Forbidden, _)) => Ok(Vec::new()),
+        listed => listed,
+    }
 }
 
 fn print_table(entries: &[InstanceEntry<'_>], shows_service: bool, is_wide: bool) -> Result<(), CommandError> {
