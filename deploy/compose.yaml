@@ -41,9 +41,6 @@ services:
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
-    # One file for each connection, see `max-connections`.
-    ulimits:
-      nofile: 65536
 
 volumes:
   data:

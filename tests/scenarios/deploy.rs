@@ -1,16 +1,18 @@
 //! The chart and the compose file in `deploy/`, used as their pages say.
 //!
-//! Helm, kubectl, Compose and the API server of Kubernetes are real. None of them runs a container, so `kubelet.rs`
-//! and `compose.rs` start real servers from what they have rendered, with the isolation of `container.rs`.
+//! Podman runs the real image. Helm, kubectl, Compose and the control plane of Kubernetes are real too, and
+//! `kubelet.rs` plays the parts that belong to a node.
 
 mod api_server;
+mod application_tests;
 mod chart;
 mod compose;
-mod container;
 mod deployments;
 mod kubelet;
 mod nacos_image;
 mod page;
+mod podman;
+mod port_tunnel;
 mod probes;
 
 use std::time::Duration;
@@ -20,15 +22,29 @@ use orana_tests::host::network;
 use orana_tests::{TestScenario, run_scenario};
 use serde_json::Value;
 
+use self::api_server::ApiServer;
+use self::kubelet::Kubelet;
+use self::podman::Podman;
+
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Runs a scenario in a private network, in which the default ports are free.
-fn run_isolated(name: &str, test: impl FnOnce(&TestScenario) -> Result<()>) -> Result<()> {
+/// Runs a scenario with a container engine in a private network, in which the default ports are free.
+fn run_isolated(name: &str, test: impl FnOnce(&TestScenario, &Podman) -> Result<()>) -> Result<()> {
     if !network::is_isolated() {
-        return network::run_test_inside(container::BRIDGE);
+        podman::build_image()?;
+        return network::run_test_inside(&format!("ip addr add {}/32 dev lo", api_server::ADDRESS));
     }
-    run_scenario(name, 0, test);
+    run_scenario(name, 0, |scenario| test(scenario, &Podman::start(scenario.dir())?));
     Ok(())
+}
+
+/// Like [`run_isolated`], in a Kubernetes cluster that runs the pods of the namespace `orana`.
+fn run_in_kubernetes(name: &str, test: impl FnOnce(&ApiServer, &Kubelet<'_>) -> Result<()>) -> Result<()> {
+    run_isolated(name, |scenario, podman| {
+        let api = ApiServer::start(scenario.dir())?;
+        let kubelet = Kubelet::new(&api.plane, podman, scenario.dir());
+        kubelet.run_during(|| test(&api, &kubelet))
+    })
 }
 
 fn text(value: &Value) -> Result<&str> {

@@ -93,6 +93,16 @@ const REQUIREMENTS: &[Requirement] = &[
             program: "docker-compose",
         },
     ),
+    interop("mmdebstrap", Evidence::File("/usr/bin/mmdebstrap")),
+    interop(
+        "debian-archive-keyring",
+        Evidence::File("/usr/share/keyrings/debian-archive-keyring.gpg"),
+    ),
+    interop("podman", Evidence::File("/usr/bin/podman")),
+    interop("runc", Evidence::File("/usr/sbin/runc")),
+    interop("netavark", Evidence::File("/usr/lib/podman/netavark")),
+    interop("aardvark-dns", Evidence::File("/usr/lib/podman/aardvark-dns")),
+    interop("iptables", Evidence::File("/usr/sbin/iptables")),
     nightly("binutils", Evidence::Command(&["readelf", "--version"])),
     nightly("rpm", Evidence::Command(&["rpmbuild", "--version"])),
     nightly("lintian", Evidence::File("/usr/bin/lintian")),
@@ -100,11 +110,6 @@ const REQUIREMENTS: &[Requirement] = &[
     nightly(
         "libc6-arm64-cross",
         Evidence::File("/usr/aarch64-linux-gnu/lib/libc.so.6"),
-    ),
-    nightly("mmdebstrap", Evidence::File("/usr/bin/mmdebstrap")),
-    nightly(
-        "debian-archive-keyring",
-        Evidence::File("/usr/share/keyrings/debian-archive-keyring.gpg"),
     ),
     nightly("systemd-container", Evidence::Command(&["systemd-nspawn", "--version"])),
     nightly("actionlint", Evidence::Conda { program: "actionlint" }),

@@ -1,4 +1,4 @@
-//! A real API server of Kubernetes with its etcd. It stores and checks objects, and runs nothing.
+//! A real control plane of Kubernetes with the controllers that the chart needs, and a reader's shell for it.
 
 use std::fs;
 use std::net::Ipv4Addr;
@@ -15,8 +15,11 @@ use super::text;
 
 const TOOLS: [(&str, &str); 2] = [("kubernetes-helm", "helm"), ("kubernetes-client", "kubectl")];
 
-/// The address of the test on the bridge of the containers.
-pub(super) const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
+const CONTROLLERS: &str = "statefulset-controller,job-controller,disruption-controller,garbage-collector-controller,\
+                           persistentvolumeclaim-protection-controller";
+
+/// The address at which containers reach the test.
+pub(super) const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 76, 0, 1);
 
 pub(super) struct ApiServer {
     /// Has `helm` and `kubectl` for this server.
@@ -27,9 +30,16 @@ pub(super) struct ApiServer {
 impl ApiServer {
     pub(super) fn start(directory: &Path) -> Result<ApiServer> {
         let shell = ReaderShell::new(directory, &TOOLS)?;
-        let plane = ControlPlane::start(directory, ADDRESS)?;
+        let mut plane = ControlPlane::start(directory, ADDRESS)?;
+        plane.start_controllers(CONTROLLERS)?;
         shell.run(&format!("export KUBECONFIG={}", plane.kubeconfig().display()))?;
         Ok(ApiServer { shell, plane })
+    }
+
+    /// Waits until all members of the chart are current and ready.
+    pub(super) fn wait_for_rollout(&self) -> Result<()> {
+        let command = "kubectl -n orana rollout status --timeout=5m statefulset/orana";
+        self.shell.run(command).map(drop)
     }
 
     /// `object` is `KIND/NAME`, or `KIND` for a list.

@@ -1,9 +1,15 @@
 //! The Helm chart, `docs/operate/kubernetes.md` and `docs/operate/kubernetes-operations.md`.
 
 use std::fs;
+use std::net::Ipv4Addr;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::host::paths;
+use orana_tests::host::release_files::output_of;
 use orana_tests::scenario::eventually;
 use orana_tests::{run_scenario, tier};
 use serde_json::Value;
@@ -14,25 +20,23 @@ use super::page::{ManualPage, ReaderShell};
 use super::probes::{
     check_anonymous_https_is_rejected, check_anonymous_is_rejected, check_application_logs_in, wait_for_administrator,
 };
-use super::{TIMEOUT, list, run_isolated, text};
+use super::{TIMEOUT, list, run_in_kubernetes, text};
 
 const UPGRADE: &str = "helm upgrade orana deploy/helm/orana -n orana -f values.yaml";
 
 #[tier(interop)]
 fn the_page_about_kubernetes_works() -> Result<()> {
-    run_isolated("deploy-kubernetes", |scenario| {
-        let api = ApiServer::start(scenario.dir())?;
+    run_in_kubernetes("deploy-kubernetes", |api, kubelet| {
         api.define_service_monitors()?;
         let shell = &api.shell;
-        let mut kubelet = Kubelet::new(&api, scenario.dir());
         let mut page = ManualPage::read(
             "operate/kubernetes.md",
             &[("backup-interval: 1h", "backup-interval: 5s")],
         )?;
 
-        page.run_through("Install the chart", shell, &mut kubelet)?;
-        let generated = generated_secrets(&api)?;
-        check_selectors_and_ports(&api)?;
+        page.run_through("Install the chart", shell, kubelet)?;
+        let generated = generated_secrets(api)?;
+        check_selectors_and_ports(api)?;
         shell.expect_rejection(
             "kubectl -n orana run open --image=x --dry-run=server",
             "violates PodSecurity",
@@ -41,8 +45,13 @@ fn the_page_about_kubernetes_works() -> Result<()> {
             wait_for_administrator(shell, address)?;
             check_anonymous_is_rejected(shell, address)?;
         }
+        shell.wait_for("kubectl -n orana get pdb/orana -o 'jsonpath={.status.disruptionsAllowed}' | grep -x 1")?;
+        for account in ["", "--user admin"] {
+            let login = format!("ORANA_PASSWORD=any orana login {} {account}", kubelet.addresses()[0]);
+            shell.expect_rejection(&login, "with `--ca ca.pem`")?;
+        }
 
-        page.run_through("Connect applications", shell, &mut kubelet)?;
+        page.run_through("Connect applications", shell, kubelet)?;
         let address = kubelet.addresses()[0];
         check_application_logs_in(shell, address)?;
         // ZooKeeper clients learn the names of the members, and the certificate is valid for these.
@@ -52,37 +61,45 @@ fn the_page_about_kubernetes_works() -> Result<()> {
             "curl -fsS --cacert ca.pem --resolve {member}:7710:{address} https://{member}:7710/health/live"
         ))?;
 
-        page.run_through("Scrape the metrics", shell, &mut kubelet)?;
-        scrape_as_the_monitor_says(&api, &kubelet)?;
+        page.run_through("Scrape the metrics", shell, kubelet)?;
+        scrape_as_the_monitor_says(api, kubelet)?;
         page.finish()?;
 
         let mut page = ManualPage::read("operate/kubernetes-operations.md", &[])?;
-        page.run_through("Upgrade or scale the cluster", shell, &mut kubelet)?;
+        page.run_through("Upgrade or scale the cluster", shell, kubelet)?;
         shell.expect_rejection(&format!("{UPGRADE} --set members=1"), "the cluster has 3 members")?;
-        let log = scenario.dir().join("orana-0.log");
-        let count_backups = || {
-            anyhow::Ok(
-                fs::read_to_string(&log)?
-                    .matches("the scheduled backup is complete")
-                    .count(),
-            )
-        };
+        check_no_write_is_lost(shell, kubelet, "upgrade", || {
+            shell.run(&format!("{UPGRADE} --set image=orana:next"))?;
+            api.wait_for_rollout()
+        })?;
+        let images = shell.run("podman ps --format '{{.Image}}'")?;
+        ensure!(images.matches("orana:next").count() == 3, "{images}");
+        let claim = || anyhow::Ok(api.get(RELEASE, "pvc/data-orana-1")?["metadata"]["uid"].clone());
+        let old_claim = claim()?;
+        check_no_write_is_lost(shell, kubelet, "volume", || {
+            page.run_through("Replace a volume", shell, kubelet)
+        })?;
+        ensure!(claim()? != old_claim, "the member has its old volume");
+
+        let count_backups = || shell.run("podman logs orana-0 2>&1 | grep -c 'scheduled backup is complete' || true");
         let earlier = count_backups()?;
         eventually(TIMEOUT, || {
-            (count_backups()? > earlier).then_some(()).context("no new backup")
+            (count_backups()? != earlier).then_some(()).context("no new backup")
         })?;
-        page.run_through("Restore a backup", shell, &mut kubelet)?;
-        ensure!(scenario.dir().join("data-orana-2/restored").exists());
+        page.run_through("Restore a backup", shell, kubelet)?;
+        shell.run("podman exec orana-2 ls /data/restored")?;
 
-        page.run_through("Uninstall the chart", shell, &mut kubelet)?;
+        page.run_through("Uninstall the chart", shell, kubelet)?;
+        shell.run("kubectl -n orana wait --for=delete --timeout=5m pod -l statefulset.kubernetes.io/pod-name")?;
         shell.run("helm install orana deploy/helm/orana -n orana -f values.yaml")?;
-        ensure!(generated_secrets(&api)? == generated, "a Secret has changed");
+        api.wait_for_rollout()?;
+        ensure!(generated_secrets(api)? == generated, "a Secret has changed");
 
         // The old CA signs the new name, so the reader's `ca.pem` stays valid.
         shell.run(&format!(
             "{UPGRADE} --set 'tls.extraNames={{lb.example.com}},settings.log-format=json'"
         ))?;
-        kubelet.roll_out()?;
+        api.wait_for_rollout()?;
         let address = kubelet.addresses()[0];
         shell.run(&format!(
             "curl -fsS --cacert ca.pem --resolve lb.example.com:7710:{address} https://lb.example.com:7710/health/live"
@@ -93,10 +110,8 @@ fn the_page_about_kubernetes_works() -> Result<()> {
 
 #[tier(interop)]
 fn one_member_with_given_secrets_and_only_tls_grows_to_three() -> Result<()> {
-    run_isolated("deploy-given-secrets", |scenario| {
-        let api = ApiServer::start(scenario.dir())?;
+    run_in_kubernetes("deploy-given-secrets", |api, kubelet| {
         let shell = &api.shell;
-        let mut kubelet = Kubelet::new(&api, scenario.dir());
         let values = "image: orana
 members: 1
 settings: {zookeeper-tls: required, http-tls: required, max-state-bytes: 100000000, reconfig: false}
@@ -115,7 +130,7 @@ clientAddresses: false";
              helm install orana deploy/helm/orana -n orana -f values.yaml",
         )?;
         shell.expect_rejection("kubectl -n orana get secret orana-authority", "not found")?;
-        kubelet.roll_out()?;
+        api.wait_for_rollout()?;
         kubelet.open_tunnel()?;
         wait_for_administrator(shell, kubelet.addresses()[0])?;
         shell.run(
@@ -124,7 +139,7 @@ clientAddresses: false";
         shell.run("orana user create shop --role client")?;
 
         shell.run(&format!("{UPGRADE} --set members=3"))?;
-        kubelet.roll_out()?;
+        api.wait_for_rollout()?;
         eventually(TIMEOUT, || {
             let members = shell.run("orana cluster")?;
             ensure!(members.matches("follower").count() == 2, "{members}");
@@ -181,6 +196,49 @@ fn the_chart_passes_the_lint_and_rejects_wrong_values() {
     });
 }
 
+/// Creates configs in `group` through all members while `operation` runs. Then each member must have the acknowledged ones.
+fn check_no_write_is_lost(
+    shell: &ReaderShell,
+    kubelet: &Kubelet<'_>,
+    group: &str,
+    operation: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let token = shell.run(&format!("orana service-account create {group} --role operator"))?;
+    let request = |address: Ipv4Addr, number: usize, options: &[&str]| {
+        let mut curl = Command::new("curl");
+        curl.args(["-fsSk", "-m", "5", "-u", &format!("{group}:{}", token.trim())]);
+        curl.arg(format!(
+            "https://{address}:8848/nacos/v1/cs/configs?group={group}&dataId={number}"
+        ));
+        output_of(curl.args(options))
+    };
+    let is_done = AtomicBool::new(false);
+    let write = || {
+        let mut acknowledged = Vec::new();
+        for number in (0..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+            let addresses = kubelet.addresses();
+            if request(addresses[number % addresses.len()], number, &["-d", "content=kept"]).is_ok() {
+                acknowledged.push(number);
+            }
+            thread::sleep(Duration::from_millis(200));
+        }
+        acknowledged
+    };
+    let acknowledged = thread::scope(|scope| {
+        let writer = scope.spawn(write);
+        let outcome = operation();
+        is_done.store(true, Ordering::Relaxed);
+        outcome.and(writer.join().ok().context("the writer has panicked"))
+    })?;
+    ensure!(!acknowledged.is_empty(), "no write has succeeded");
+    for address in kubelet.addresses() {
+        for number in &acknowledged {
+            ensure!(request(address, *number, &[])? == "kept");
+        }
+    }
+    Ok(())
+}
+
 fn generated_secrets(api: &ApiServer) -> Result<Vec<Value>> {
     let read = |name| Ok(api.get(RELEASE, &format!("secret/orana-{name}"))?["data"].clone());
     ["authority", "tls", "admin"].into_iter().map(read).collect()
@@ -206,6 +264,12 @@ fn check_selectors_and_ports(api: &ApiServer) -> Result<()> {
             selects(&selector["matchLabels"], &template["metadata"]["labels"]),
             "{selector}"
         );
+    }
+    for service in list(&api.get(RELEASE, "services")?["items"]) {
+        ensure!(selects(&service["spec"]["selector"], &template["metadata"]["labels"]));
+        for port in list(&service["spec"]["ports"]) {
+            ensure!(port["port"] == port_number(template, &port["targetPort"])?, "{port}");
+        }
     }
     let admits = |rule: &Value, number: &Value| list(&rule["ports"]).iter().any(|port| port["port"] == *number);
     for port in list(&template["spec"]["containers"][0]["ports"]) {

@@ -6,10 +6,9 @@ use orana_tests::tier;
 use serde_json::{Value, json};
 
 use super::api_server::ApiServer;
-use super::kubelet::Kubelet;
 use super::page::{ManualPage, ReaderShell};
 use super::probes::wait_for_administrator;
-use super::{TIMEOUT, run_isolated};
+use super::{TIMEOUT, run_in_kubernetes};
 
 /// Sends `METHOD PATH` as the administrator.
 fn call(shell: &ReaderShell, line: &str, body: &str) -> Result<Value> {
@@ -32,17 +31,15 @@ fn is_listed(shell: &ReaderShell, service: &str, address: &str) -> Result<bool> 
 
 #[tier(interop)]
 fn the_guides_about_deployments_work() -> Result<()> {
-    run_isolated("deploy-guides", |scenario| {
-        let api = ApiServer::start(scenario.dir())?;
+    run_in_kubernetes("deploy-guides", |api, kubelet| {
         let shell = &api.shell;
-        let mut kubelet = Kubelet::new(&api, scenario.dir());
         shell.run(
             "echo '{image: orana, members: 1, settings: {drain-apply-other: 3s}}' > values.yaml
              helm install orana deploy/helm/orana -n orana --create-namespace -f values.yaml
              kubectl create namespace shop
              kubectl -n shop create deployment shop --image=shop",
         )?;
-        kubelet.roll_out()?;
+        api.wait_for_rollout()?;
         kubelet.open_tunnel()?;
         wait_for_administrator(shell, kubelet.addresses()[0])?;
         shell.run(
@@ -62,7 +59,7 @@ fn the_guides_about_deployments_work() -> Result<()> {
             &[("systemctl restart shop", "touch restarted")],
         )?;
 
-        page.run_through("Drain from a deployment script", shell, &mut kubelet)?;
+        page.run_through("Drain from a deployment script", shell, kubelet)?;
         shell.run("rm restarted")?;
         ensure!(!is_listed(shell, "shop", "10.0.0.9:20880")?);
         let of_bank = "ORANA_TOKEN=$(cat shop-drain.token) sh restart.sh 10.0.0.8:80";
@@ -80,8 +77,8 @@ fn the_guides_about_deployments_work() -> Result<()> {
         page.finish()?;
 
         let mut page = ManualPage::read("guides/kubernetes-pods.md", &[])?;
-        page.run_through("Prepare your applications", shell, &mut kubelet)?;
-        check_pods_are_followed(&api)?;
+        page.run_through("Prepare your applications", shell, kubelet)?;
+        check_pods_are_followed(api)?;
         page.finish()
     })
 }
@@ -105,6 +102,7 @@ fn check_pods_are_followed(api: &ApiServer) -> Result<()> {
     pod["kind"] = json!("Pod");
     pod["metadata"]["name"] = json!("shop-1");
     pod["spec"]["nodeName"] = json!("node-1");
+    pod["spec"]["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"] = json!(2);
     api.create(&pod, "-n shop")?;
     let set_status = |status: Value| {
         let patch = json!({"status": status});
@@ -131,6 +129,11 @@ fn check_pods_are_followed(api: &ApiServer) -> Result<()> {
     set_status(json!({"conditions": [{"type": "ContainersReady", "status": "True"}]}))?;
     shell.run("kubectl -n shop wait pod/shop-1 --for=condition=orana/serving --timeout=120s")?;
     ensure!(is_listed(shell, "shop", addresses[0])? && is_listed(shell, "shop", addresses[1])?);
+    // A short sleep is a problem only if the service has a consumer.
+    shell.wait_for(
+        "curl -fsS --cacert ca.pem -u admin:$ORANA_PASSWORD 'https://localhost:7710/v1/instances/shop?wait=1s' &&
+         orana problem list | grep -F 'sleep: {seconds: 8}'",
+    )?;
 
     shell.run(
         "kubectl -n shop create --raw /api/v1/namespaces/shop/pods/shop-1/eviction -f - <<< \
@@ -140,10 +143,24 @@ fn check_pods_are_followed(api: &ApiServer) -> Result<()> {
         let events = call(shell, "GET /v1/timeline?q=shop-1", "")?.to_string();
         events.contains("pod_evicted").then_some(()).context(events)
     })?;
+    check_pod_is_visible_only_with_its_instance(shell)?;
     // No kubelet has reported the pod as `Ready`, so it looks as if its node were unreachable.
     ensure!(is_listed(shell, "shop", addresses[0])?);
     set_status(json!({"conditions": [{"type": "Ready", "status": "True"}]}))?;
     addresses
         .into_iter()
         .try_for_each(|address| wait_until_listed(address, false))
+}
+
+fn check_pod_is_visible_only_with_its_instance(shell: &ReaderShell) -> Result<()> {
+    for (service, is_visible) in [("shop", true), ("bank", false)] {
+        let create = format!("orana service-account create {service}-viewer --role viewer --scope {service}");
+        let token = shell.run(&create)?;
+        for command in ["resource list node-1", "instance list", "event list", "problem list"] {
+            let printed = shell.run(&format!("orana {command} -o json --token {}", token.trim()))?;
+            let has_pod = printed.contains("shop-1") || printed.contains("node-1\"");
+            ensure!(has_pod == is_visible, "{service}: `{command}`: {printed}");
+        }
+    }
+    Ok(())
 }

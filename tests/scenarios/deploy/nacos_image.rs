@@ -1,22 +1,20 @@
-//! The image in place of `nacos/nacos-server`: its real entry point, with the variables, mounts and health checks that
-//! are common in compose files. The shell, curl and wget are the host's, because no container engine builds the image.
+//! The image in place of `nacos/nacos-server`, with the variables, mounts and health checks that are common in compose files.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 use orana_tests::clients::admin_client::PASSWORD;
-use orana_tests::host::paths;
-use orana_tests::host::process::{ChildProcess, LogFile};
+use orana_tests::manual::manual_page::ManualPage;
 use orana_tests::scenario::eventually;
 use orana_tests::tier;
 
-use super::container::{Container, ContainerMount, USER, image_instruction};
 use super::page::ReaderShell;
+use super::podman::{Podman, USER};
 use super::{TIMEOUT, run_isolated};
 
-const STANDALONE: (&str, &str) = ("MODE", "standalone");
+/// Compose names the project after the reader's directory.
+const CONTAINER: &str = "reader-nacos-1";
 const CONFIG: &str = "nacos/v1/cs/configs?dataId=app.yaml&group=G";
 const HEALTH_CHECKS: [&str; 11] = [
     "curl -f http://localhost:8848/nacos",
@@ -32,62 +30,47 @@ const HEALTH_CHECKS: [&str; 11] = [
     "bash -c 'echo > /dev/tcp/127.0.0.1/9848'",
 ];
 
-struct RunningImage {
-    process: ChildProcess,
-    container: Container,
-    host: ReaderShell,
+struct RunningImage<'a> {
+    podman: &'a Podman,
+    host: &'a ReaderShell,
     /// The log up to the `ready` line.
     log: String,
 }
 
-impl RunningImage {
-    /// Like `docker run`, with `volume` mounted at the data directory of Nacos.
-    fn start(host: &ReaderShell, variables: &[(&str, &str)], volume: Option<&Path>) -> Result<RunningImage> {
-        let mut programs = vec![("orana", paths::orana_binary()?)];
-        programs.extend(["sh", "bash", "curl", "grep", "wget"].map(|name| (name, Path::new("/usr/bin").join(name))));
-        let mut container = Container::new(&host.directory, &programs)?;
-        container.is_restricted = false;
-        for &(name, value) in variables {
-            container.variables.push((name.to_owned(), value.to_owned()));
-        }
-        container.mounts.extend(volume.map(|source| ContainerMount {
-            source: source.to_owned(),
-            target: "/home/nacos/data".to_owned(),
-            is_read_only: false,
-        }));
-        let log = LogFile::new(host.directory.join(format!("{}.log", container.network.address)));
-        let command = [image_instruction("ENTRYPOINT")?, image_instruction("CMD")?].concat();
-        let mut process = container.start(&command, &log)?;
-        eventually(TIMEOUT, || {
-            ensure!(log.text_from(0).contains("\nready ") || process.exit_status()?.is_some());
-            Ok(())
+impl<'a> RunningImage<'a> {
+    /// Starts the compose file of the manual, with these `changes` to its service.
+    fn compose(podman: &'a Podman, host: &'a ReaderShell, changes: &str) -> Result<RunningImage<'a>> {
+        let page = ManualPage::read("docs/start/development.md")?;
+        // The host has another port than the container, as it often does.
+        let file = page.blocks("yaml").concat().replace(":8848:8848", ":18848:8848");
+        fs::write(host.directory.join("compose.yaml"), file)?;
+        let changes = format!("services: {{nacos: {{{changes}}}}}");
+        fs::write(host.directory.join("compose.override.yaml"), changes)?;
+        host.run("docker-compose up -d")?;
+        RunningImage::wait_until_healthy(podman, host)
+    }
+
+    fn wait_until_healthy(podman: &'a Podman, host: &'a ReaderShell) -> Result<RunningImage<'a>> {
+        let log = eventually(TIMEOUT, || {
+            let log = podman.logs(CONTAINER)?;
+            ensure!(log.contains("\nready ") || podman.inspect(CONTAINER, ".State.Running")? == "false");
+            Ok(log)
         })?;
-        container
-            .run(&image_instruction("HEALTHCHECK")?)
-            .with_context(|| log.tail(20))?;
-        let owner = fs::metadata(format!("/proc/{}", process.id()))?;
-        ensure!((owner.uid(), owner.gid()) == (USER, USER), "the server runs as root");
-        Ok(RunningImage {
-            process,
-            container,
-            host: host.clone(),
-            log: log.text_from(0),
-        })
+        podman.run(&["healthcheck", "run", CONTAINER]).context(log.clone())?;
+        let image = RunningImage { podman, host, log };
+        image.exec(&format!("test $(stat -c %u:%g /proc/1) = {USER}:{USER}"))?;
+        Ok(image)
     }
 
     /// Like `docker exec`, or a `CMD-SHELL` health check.
     fn exec(&self, script: &str) -> Result<()> {
-        self.container
-            .run(&["sh", "-c", script].map(str::to_owned))
-            .with_context(|| script.to_owned())
+        self.podman.run(&["exec", CONTAINER, "sh", "-c", script]).map(drop)
     }
 
-    /// Runs curl on the host, where only port 8848 is published, as 18848.
+    /// Runs curl on the host.
     fn expect_response(&self, options: &str, path: &str, status: u16, text: &str) -> Result<()> {
-        let address = self.container.network.address;
-        let response = self.host.run(&format!(
-            "curl -sS --connect-to :18848:{address}:8848 -w '%{{http_code}}' {options} 'http://localhost:18848/{path}'"
-        ))?;
+        let command = format!("curl -sS -w '%{{http_code}}' {options} 'http://localhost:18848/{path}'");
+        let response = self.host.run(&command)?;
         ensure!(
             response.ends_with(&status.to_string()) && response.contains(text),
             "{options} {path}: {response}"
@@ -100,26 +83,28 @@ impl RunningImage {
         Ok(())
     }
 
-    fn stop(mut self) -> Result<()> {
-        ensure!(self.process.terminate(TIMEOUT)?.success());
+    /// Sends SIGTERM, and SIGKILL after Docker's default of ten seconds.
+    fn stop(self) -> Result<()> {
+        self.podman.run(&["stop", "--time=10", CONTAINER])?;
+        ensure!(self.podman.inspect(CONTAINER, ".State.ExitCode")? == "0");
         Ok(())
     }
 }
 
 #[tier(interop)]
 fn the_image_replaces_nacos_with_and_without_authentication() -> Result<()> {
-    run_isolated("deploy-nacos-image", |scenario| {
-        let host = ReaderShell::new(scenario.dir(), &[])?;
+    run_isolated("deploy-nacos-image", |scenario, podman| {
+        let host = ReaderShell::new(scenario.dir(), &[("docker-compose", "docker-compose")])?;
+        let start = |changes| RunningImage::compose(podman, &host, changes);
         // A bind mount as Nacos leaves it behind: owned by root.
-        let volume = scenario.dir().join("nacos-data");
+        let volume = host.directory.join("nacos-data");
         fs::create_dir_all(volume.join("derby-data"))?;
 
-        let variables = [STANDALONE, ("JVM_XMS", "256m"), ("MYSQL_SERVICE_HOST", "mysql")];
-        let open = RunningImage::start(&host, &variables, Some(&volume))?;
+        let open = start("environment: {JVM_XMS: 256m, MYSQL_SERVICE_HOST: mysql}")?;
         check_development_mode(&open)?;
         open.stop()?;
 
-        let secured = RunningImage::start(&host, &[STANDALONE, ("NACOS_AUTH_ENABLE", "true")], Some(&volume))?;
+        let secured = start("environment: {NACOS_AUTH_ENABLE: 'true'}, read_only: true")?;
         HEALTH_CHECKS.iter().try_for_each(|check| secured.exec(check))?;
         let stranger = format!("-d 'do=set_up&secret=guess&name=eve&password={PASSWORD}'");
         secured.expect_response(&stranger, "setup", 403, "")?;
@@ -128,7 +113,7 @@ fn the_image_replaces_nacos_with_and_without_authentication() -> Result<()> {
         check_login_is_required(&secured)?;
         secured.stop()?;
 
-        let with_accounts = RunningImage::start(&host, &[STANDALONE], Some(&volume))?;
+        let with_accounts = start("image: 'orana:next', user: '65532:65532', cap_drop: [ALL]")?;
         with_accounts.expect_log("authentication stays enabled")?;
         check_login_is_required(&with_accounts)?;
         ensure!(fs::metadata(volume.join("derby-data"))?.uid() == 0);
@@ -136,7 +121,7 @@ fn the_image_replaces_nacos_with_and_without_authentication() -> Result<()> {
     })
 }
 
-fn check_development_mode(image: &RunningImage) -> Result<()> {
+fn check_development_mode(image: &RunningImage<'_>) -> Result<()> {
     for text in ["DEVELOPMENT MODE", "JVM_XMS", "orana config import FILE.sql"] {
         image.expect_log(text)?;
     }
@@ -156,7 +141,7 @@ fn check_development_mode(image: &RunningImage) -> Result<()> {
     image.expect_response("-H 'Origin: http://evil.example.com' -d content=lost", CONFIG, 403, "")
 }
 
-fn check_login_is_required(image: &RunningImage) -> Result<()> {
+fn check_login_is_required(image: &RunningImage<'_>) -> Result<()> {
     image.expect_response("", CONFIG, 403, "")?;
     image.expect_response("", "v1/configs", 401, "")?;
     image.expect_response("-L", "nacos", 200, "Log in")?;
@@ -169,19 +154,21 @@ fn check_login_is_required(image: &RunningImage) -> Result<()> {
 
 #[tier(interop)]
 fn without_settings_the_image_is_closed_and_explains_how_to_start() -> Result<()> {
-    run_isolated("deploy-closed-image", |scenario| {
+    run_isolated("deploy-closed-image", |scenario, podman| {
         let host = ReaderShell::new(scenario.dir(), &[])?;
-        let image = RunningImage::start(&host, &[], None)?;
+        host.run(&format!(
+            "podman run -d --name {CONTAINER} -p 18848:8848 -p 2181:2181 -p 7710:7710 -p 8761:8761 orana"
+        ))?;
+        let image = RunningImage::wait_until_healthy(podman, &host)?;
         for text in ["MODE=standalone", "NACOS_AUTH_ENABLE=true", "not on a volume"] {
             image.expect_log(text)?;
         }
         image.expect_response("", CONFIG, 403, "")?;
-        let address = image.container.network.address;
         for target in ["7710/v1/services", "8761/eureka/apps"] {
-            host.expect_rejection(&format!("curl -fsS http://{address}:{target}"), "401")?;
+            host.expect_rejection(&format!("curl -fsS http://127.0.0.1:{target}"), "401")?;
         }
         host.expect_rejection(
-            &format!("orana service list --registry zookeeper://{address}:2181"),
+            "orana service list --registry zookeeper://127.0.0.1:2181",
             "not authorized",
         )?;
         image.stop()

@@ -13,6 +13,7 @@ use orana_tests::host::paths;
 use orana_tests::scenario::eventually;
 
 use super::TIMEOUT;
+use super::podman::DOCKER_HOST;
 
 /// The terminal of the reader, in a directory that has `deploy`.
 #[derive(Clone)]
@@ -20,10 +21,10 @@ pub(super) struct ReaderShell {
     pub(super) directory: PathBuf,
 }
 
-/// Plays the programs that would need a container engine.
+/// Plays or replaces the commands that cannot run as the page has them.
 pub(super) trait CommandStandIn {
     /// Returns what is left of `command` for the shell; `None` if it is done.
-    fn take_over(&mut self, command: &str) -> Result<Option<String>>;
+    fn take_over(&self, command: &str) -> Result<Option<String>>;
 }
 
 enum PageStep {
@@ -58,6 +59,7 @@ impl ReaderShell {
             .current_dir(&self.directory)
             .env_clear()
             .env("HOME", &self.directory)
+            .envs([("DOCKER_HOST", DOCKER_HOST), ("CONTAINER_HOST", DOCKER_HOST)])
             .env("PATH", format!("{}/bin:/usr/bin:/bin", self.directory.display()))
             .output()?;
         let printed = String::from_utf8(output.stdout)?;
@@ -127,7 +129,7 @@ impl ManualPage {
         &mut self,
         heading: &str,
         shell: &ReaderShell,
-        engine: &mut dyn CommandStandIn,
+        engine: &dyn CommandStandIn,
     ) -> Result<()> {
         let is_wanted = |step: &PageStep| matches!(step, PageStep::Heading(text) if text == heading);
         let start = self

@@ -34,6 +34,7 @@ fn the_guides_show_the_dependencies_and_classes_of_their_peers() -> Result<()> {
         ("spring-cloud-netflix", &["netflix"]),
         ("dubbo-java", &["dubbo", "dubbo27"]),
         ("canary-deployments", &["dubbo"]),
+        ("application-tests", &["junit"]),
     ] {
         let page = ManualPage::read(&format!("docs/guides/{page}.md"))?;
         let mut sources = String::new();
