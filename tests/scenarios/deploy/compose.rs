@@ -33,10 +33,9 @@ fn the_page_about_containers_works() -> Result<()> {
         page.run_through("Log in", &shell, engine)?;
         check_anonymous_is_rejected(&shell, Ipv4Addr::LOCALHOST)?;
         ensure!(podman.run(&["exec", CONTAINER, "id", "-u"])?.trim() == USER.to_string());
-        shell.expect_rejection(
-            "docker-compose exec orana /bin/touch /home/orana/file",
-            "Read-only file system",
-        )?;
+        // `compose exec` attaches the input, and Podman loses the output of a command that exits before that.
+        let write = podman.run(&["exec", CONTAINER, "sh", "-c", "touch /home/orana/file 2>&1 || true"])?;
+        ensure!(write.contains("Read-only file system"), "{write}");
         page.run_through("Connect applications", &shell, engine)?;
         check_application_logs_in(&shell, Ipv4Addr::LOCALHOST)?;
 

@@ -249,6 +249,8 @@ pub fn roll(scenario: &TestScenario) -> Result<()> {
 
         shop.patch_deployments(&json!({"template": {"metadata": {"annotations": {"release": "2"}}}}))?;
         shop.wait_for_rollouts(1)?;
+        // A call to a pod that is gone takes seconds to fail, and must not count for the next step.
+        std::thread::sleep(Duration::from_secs(SLEEP_SECONDS));
         expect_calls("without the feature", true)?;
 
         shop.follow_pods(scenario)?;
