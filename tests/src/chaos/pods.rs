@@ -243,14 +243,22 @@ pub fn roll(scenario: &TestScenario) -> Result<()> {
                     has_failures(&calls) == must_fail && !calls.contains("ok=0"),
                     "{step}: {calls}"
                 );
+                if !must_fail {
+                    continue;
+                }
+                // A call to a pod that is gone takes long to fail, and must not count for the next step.
+                wait_until(|| {
+                    std::thread::sleep(Duration::from_secs(1));
+                    let calls = count_calls(consumer)?;
+                    ensure!(!has_failures(&calls) && !calls.contains("ok=0"), "{step}: {calls}");
+                    Ok(())
+                })?;
             }
             Ok(())
         };
 
         shop.patch_deployments(&json!({"template": {"metadata": {"annotations": {"release": "2"}}}}))?;
         shop.wait_for_rollouts(1)?;
-        // A call to a pod that is gone takes seconds to fail, and must not count for the next step.
-        std::thread::sleep(Duration::from_secs(SLEEP_SECONDS));
         expect_calls("without the feature", true)?;
 
         shop.follow_pods(scenario)?;

@@ -16,6 +16,8 @@ const NOISY_TARGETS: &[&str] = &["fjall", "lsm_tree"];
 const SMALL_CACHE_TARGET: &str = "lsm_tree::tree";
 /// In the server, the SDK only makes dry runs and test calls. Their answers contain its warnings.
 const SDK_TARGETS: [&str; 3] = ["orana::governance", "orana_routing", "orana_discovery"];
+/// Logs each failed request as an error. `orana_kubernetes` logs an outage once.
+const KUBERNETES_TARGET: &str = "kube_client";
 /// Warns ten times per second about each member that is not reachable. `orana_member` logs the same once.
 const NOISIEST_TARGET: &str = "openraft";
 /// Its only warning says that a follower has lost log entries, as after a restore of its disk.
@@ -66,6 +68,7 @@ fn targets(ours: LevelFilter) -> Targets {
         .with_targets(NOISY_TARGETS.iter().map(|target| (*target, limited(LevelFilter::WARN))))
         .with_target(SMALL_CACHE_TARGET, limited(LevelFilter::ERROR))
         .with_targets(SDK_TARGETS.map(|target| (target, limited(LevelFilter::OFF))))
+        .with_target(KUBERNETES_TARGET, limited(LevelFilter::OFF))
         .with_target(HTTP2_TARGET, ours.min(LevelFilter::INFO))
         .with_target(NOISIEST_TARGET, limited(LevelFilter::ERROR))
         .with_target(LOG_REVERSION_TARGET, limited(LevelFilter::WARN))

@@ -33,6 +33,8 @@ pub(crate) struct Candidate {
     pub(crate) origin: LeaseOrigin,
     pub(crate) application: String,
     pub(crate) peer_group: String,
+    /// Whether its client has just moved from a connection that was sound, so that it is no new owner of the address.
+    pub(crate) has_reconnected: bool,
 }
 
 /// The first instance that a pod has registered with its best claim.
@@ -61,6 +63,7 @@ impl Candidate {
             instance: InstanceKey::of_entry(&directory.path, &entry.name, &address),
             application: application_of(&directory.path, &entry.name).to_owned(),
             peer_group: peer_group(class.kind, &entry.name, entry.protocol, entry.data),
+            has_reconnected: false,
         })
     }
 }
@@ -89,10 +92,16 @@ fn bound(mut setting: InstanceSetting, pod: Option<&Pod>, candidate: &Candidate,
             })
         }
         // The record of a pod that is gone may have been replaced. A later registration may be that of another pod.
-        (None, Some(PodBinding { pod, outage })) => Some(PodBinding {
-            pod,
-            outage: outage.filter(|one| one.phase == PodPhase::Gone && candidate.origin.at <= one.registered_at),
-        }),
+        (None, Some(PodBinding { pod, outage })) => {
+            let mut outage = outage.filter(|one| one.phase == PodPhase::Gone);
+            if let Some(outage) = outage.as_mut().filter(|_| candidate.has_reconnected) {
+                outage.registered_at = candidate.origin.at;
+            }
+            Some(PodBinding {
+                pod,
+                outage: outage.filter(|one| candidate.origin.at <= one.registered_at),
+            })
+        }
         (None, None) => None,
     };
     if setting.is_empty() {

@@ -305,6 +305,37 @@ fn a_successor_is_never_hidden_because_of_a_deleted_pod() {
 }
 
 #[test]
+fn a_deleted_pod_stays_hidden_when_its_client_moves_to_another_member() {
+    for (was_lost, expected) in [(false, &[VM][..]), (true, &[VM, POD])] {
+        let (mut fixture, _) = Fixture::new();
+        let register = |fixture: &mut Fixture| {
+            let grant = CommandAction::Grant {
+                period_ms: 10_000,
+                secret: [0; 16],
+                client: Some(crate::ClientFingerprint::new(POD, "shop")),
+            };
+            let lease = LeaseId(fixture.apply(Command::of_server(grant)).0);
+            fixture.apply(from(POD, registration(SHOP, POD, Some(lease))));
+            lease
+        };
+        fixture.set_pod(POD, "a", Ready);
+        let first = register(&mut fixture);
+        fixture.set_pod(POD, "a", Gone);
+        if was_lost {
+            fixture.disconnect(first);
+        }
+
+        register(&mut fixture);
+        fixture.end(first);
+        fixture.apply(Command::of_server(CommandAction::BindPods(ServiceDirectory::public(
+            SHOP,
+        ))));
+
+        assert_eq!(fixture.called(SHOP), expected, "{was_lost}");
+    }
+}
+
+#[test]
 fn a_new_pod_inherits_no_override_even_if_it_is_seen_late() {
     for is_late in [false, true] {
         let (mut fixture, _) = Fixture::new();

@@ -30,8 +30,10 @@ use crate::registry::gate::peer_group;
 use crate::registry::instance::InstanceRef;
 use crate::registry::instance_change::{InstanceObserver, encoded_parameter, event_of, locate};
 use crate::registry::instance_record::InstanceRecord;
-use crate::registry::pod::{Candidate, PodIdentity};
-use crate::registry::registration::{ClientProtocol, InstanceKind, RegistrationKey, RegistrationName};
+use crate::registry::pod::{Candidate, PodIdentity, WATCH_FAILURE};
+use crate::registry::registration::{
+    ClientProtocol, InstanceKind, Registration, RegistrationKey, RegistrationName, RegistrationRef,
+};
 use crate::registry::setting::InstanceKey;
 use crate::registry::suspect::ServiceDirectory;
 use crate::state::State;
@@ -207,7 +209,7 @@ impl Movement {
         })
     }
 
-    fn candidate(&self, origin: LeaseOrigin) -> Candidate {
+    fn candidate(&self, origin: LeaseOrigin, has_reconnected: bool) -> Candidate {
         let application = match &*self.application {
             "" => application_of(&self.directory.path, ""),
             of_url => of_url,
@@ -217,6 +219,7 @@ impl Movement {
             origin,
             application: application.to_owned(),
             peer_group: self.peer_group.clone(),
+            has_reconnected,
         }
     }
 
@@ -259,7 +262,8 @@ impl State {
         }
         let was_provisional = command.received_at.is_some_and(|at| self.at - at > MAX_LOG_DELAY);
         for mut arrival in arrivals {
-            let candidate = origin.filter(|_| has_pods).map(|origin| arrival.candidate(origin));
+            let origin = origin.filter(|_| has_pods);
+            let candidate = origin.map(|origin| arrival.candidate(origin, self.is_reconnect(command)));
             if !was_provisional && self.is_watched(&arrival) {
                 let pod = candidate.as_ref().and_then(|one| self.pod_of_candidate(one));
                 arrival.evidence.pod = pod.map(|(pod, _)| uid_hash(&pod.identity));
@@ -276,11 +280,28 @@ impl State {
     /// When the process behind a new registration of a connection first registered the instance. A Nacos client that moves
     /// to another member registers again while the lease of its previous connection still exists.
     pub(crate) fn first_registered_at(&self, key: &RegistrationKey) -> Option<Timestamp> {
+        self.registrations_of_client(key).map(|own| own.registered_at).min()
+    }
+
+    /// The registrations of the same instance on all connections that have the fingerprint of the one in `key`.
+    fn registrations_of_client(&self, key: &RegistrationKey) -> impl Iterator<Item = RegistrationRef<'_>> {
         let fingerprint = |lease: Option<LeaseId>| self.lease(lease?)?.client;
-        let client = fingerprint(key.client)?;
-        let alike = self.registrations_like(key).into_iter();
-        let own = alike.filter(|other| fingerprint(other.client) == Some(client));
-        own.map(|other| other.registered_at).min()
+        let client = fingerprint(key.client);
+        let alike = client.map(|_| self.registrations_like(key)).unwrap_or_default();
+        alike
+            .into_iter()
+            .filter(move |other| fingerprint(other.client) == client)
+    }
+
+    /// Whether a command repeats a registration whose connection was never reported lost, as after the server has asked
+    /// the client to move. Without a watch, no record of a new pod would correct a wrong answer.
+    fn is_reconnect(&self, command: &Command) -> bool {
+        let CommandAction::Register(Registration { key, .. }) = &command.action else {
+            return false;
+        };
+        let mut connections = self.registrations_of_client(key).filter_map(|own| own.client);
+        connections.any(|lease| Some(lease) != key.client && self.suspicion(lease).is_none())
+            && self.pod_api_failure(WATCH_FAILURE).is_none()
     }
 
     /// The writes that delete up to `limit` expired departures of each namespace. The state machine deletes them only
