@@ -51,6 +51,9 @@ use crate::error::{RegistryError, RegistryErrorKind};
 use crate::query::ServiceQuery;
 use crate::snapshot::ServiceSnapshot;
 
+#[cfg(feature = "nacos")]
+#[doc(hidden)]
+pub use self::nacos::change_feed::{NacosChangeFeed, NacosSubscriber};
 #[cfg(feature = "redis")]
 pub use self::redis::cleaner::clean_redis;
 pub use connection_status::ConnectionStatus;

@@ -19,6 +19,7 @@
 //! services of their own category. They do not affect subscribers of providers.
 
 mod access_token;
+pub(crate) mod change_feed;
 pub(crate) mod connection;
 pub(crate) mod connection_loop;
 pub(crate) mod error;

@@ -8,7 +8,10 @@ use std::time::Duration;
 use http::Method;
 use orana_wire::nacos::LoginToken;
 use parking_lot::RwLock;
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
 
+use super::error::NacosRequestError;
 use super::form_request;
 use super::settings::NacosSettings;
 use crate::backend::reconnect_loop::SessionError;
@@ -21,25 +24,83 @@ const LOGIN_PATHS: [&str; 3] = ["v1/auth/login", "v1/auth/users/login", "v3/auth
 /// The maximum and minimum time before the expiry at which the token is renewed.
 const RENEWAL_MARGIN: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(2));
 
+/// A server can name a lifetime that no clock can add.
+const MAX_RENEWAL_DELAY: Duration = Duration::from_hours(24 * 365);
+
 /// The delay after a failed renewal.
 pub(super) const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(5);
 
 /// A shared access token. It can change during use.
 #[derive(Clone, Default)]
-pub(crate) struct AccessToken(Arc<RwLock<Option<Arc<str>>>>);
+pub(crate) struct AccessToken {
+    issued: Arc<RwLock<Option<IssuedToken>>>,
+    /// For a token that another server has issued. It is set when this server has accepted the token, or has replaced it.
+    confirmation: Option<Arc<OnceCell<()>>>,
+}
+
+#[derive(Clone)]
+struct IssuedToken {
+    text: Arc<str>,
+    renew_at: Instant,
+}
 
 impl AccessToken {
+    /// The token for the next connection of a redirected client. A login costs Nacos a slow hash, and a server that redirects
+    /// many clients at once would bury the next one under them.
+    pub(super) fn carry_over(&self) -> AccessToken {
+        let issued = self.issued.read().clone();
+        AccessToken {
+            confirmation: issued.is_some().then(Arc::default),
+            issued: Arc::new(RwLock::new(issued)),
+        }
+    }
+
+    /// The time until the next login; `None` without a token.
+    pub(super) fn renewal(&self) -> Option<Duration> {
+        let renew_at = self.issued.read().as_ref()?.renew_at;
+        Some(renew_at.saturating_duration_since(Instant::now()))
+    }
+
+    /// Whether the server may reject the token only because another one has issued it.
+    pub(super) fn is_unconfirmed(&self) -> bool {
+        self.confirmation.as_ref().is_some_and(|cell| !cell.initialized())
+    }
+
+    pub(super) fn confirm(&self) {
+        if let Some(cell) = &self.confirmation {
+            // An error means that it is confirmed, or about to be.
+            let _ = cell.set(());
+        }
+    }
+
+    /// Logs in if the token is unconfirmed. Concurrent requests share one login.
+    pub(super) async fn replace_unconfirmed(
+        &self,
+        settings: &NacosSettings,
+        server: &ServerAddress,
+    ) -> Result<(), NacosRequestError> {
+        let Some(cell) = &self.confirmation else { return Ok(()) };
+        let login = cell.get_or_try_init(|| async { self.login(settings, server).await.map(drop) });
+        // The next connection starts with a login, and reports its failure.
+        let lost = |(SessionError::Rejected(why) | SessionError::Unreachable(why))| NacosRequestError::Lost(why);
+        login.await.map(drop).map_err(lost)
+    }
+
     /// The headers for a gRPC request.
     pub(super) fn headers(&self) -> HashMap<String, String> {
-        let token = self.0.read().clone();
+        let token = self.issued.read().clone();
         token
-            .map(|token| HashMap::from([("accessToken".to_owned(), token.to_string())]))
+            .map(|token| HashMap::from([("accessToken".to_owned(), token.text.to_string())]))
             .unwrap_or_default()
     }
 
     /// The token as text; empty if there is none.
     pub(super) fn text(&self) -> String {
-        self.0.read().as_deref().unwrap_or_default().to_owned()
+        self.issued
+            .read()
+            .as_ref()
+            .map(|token| token.text.to_string())
+            .unwrap_or_default()
     }
 
     /// Logs in at a server. Returns the time until the next login; `None` if none is necessary.
@@ -60,8 +121,12 @@ impl AccessToken {
             match response.status().as_u16() {
                 200 => {
                     let login = LoginToken::read(response.body()).map_err(SessionError::Unreachable)?;
-                    self.0.write().replace(login.token.into());
-                    return Ok(Some(renewal_delay(login.ttl)));
+                    let delay = renewal_delay(login.ttl).min(MAX_RENEWAL_DELAY);
+                    self.issued.write().replace(IssuedToken {
+                        text: login.token.into(),
+                        renew_at: Instant::now() + delay,
+                    });
+                    return Ok(Some(delay));
                 }
                 // Another version of Nacos has another path.
                 404 | 405 | 410 | 501 => unknown = format!("{server} has no login path {path}"),
@@ -92,7 +157,7 @@ fn renewal_delay(ttl: Duration) -> Duration {
 /// Omits the token.
 impl fmt::Debug for AccessToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Token").field(&self.0.read().is_some()).finish()
+        f.debug_tuple("Token").field(&self.issued.read().is_some()).finish()
     }
 }
 
@@ -115,7 +180,10 @@ mod tests {
     fn a_token_is_a_header_and_is_not_shown() {
         let token = AccessToken::default();
         assert!(token.headers().is_empty());
-        token.0.write().replace("secret".into());
+        token.issued.write().replace(IssuedToken {
+            text: "secret".into(),
+            renew_at: Instant::now(),
+        });
         assert_eq!(token.headers().get("accessToken").map(String::as_str), Some("secret"));
         assert!(!format!("{token:?}").contains("secret"));
     }

@@ -69,14 +69,17 @@ pub(crate) enum NacosSessionEnd {
 
 impl NacosConnection {
     /// Opens a connection: login, server check, stream, setup, and the proof that the server accepts
-    /// requests.
+    /// requests. It skips the login if `token` is still good.
     pub(super) async fn open(
         settings: &Arc<NacosSettings>,
         purpose: ConnectionPurpose,
         server: &ServerAddress,
+        token: AccessToken,
     ) -> Result<NacosConnection, SessionError> {
-        let token = AccessToken::default();
-        let renewal = token.login(settings, server).await?;
+        let renewal = match token.renewal() {
+            Some(delay) if !delay.is_zero() => Some(delay),
+            _ => token.login(settings, server).await?,
+        };
         let client = match NacosGrpcClient::connect(settings, server, &token).await {
             Ok(client) => client,
             Err(why) => return Err(diagnose(settings, server, why).await),

@@ -90,6 +90,11 @@ impl NacosRequestError {
         }
     }
 
+    /// Whether the server rejects the token, or its user lacks a permission.
+    pub(super) fn is_denial(&self) -> bool {
+        self.error_kind() == RegistryErrorKind::Rejected
+    }
+
     /// Whether the server does not support the request.
     pub(crate) fn is_unknown_request(&self) -> bool {
         self.code() == Some(ResultStatus::NO_HANDLER)

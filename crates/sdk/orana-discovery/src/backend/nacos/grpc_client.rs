@@ -92,10 +92,30 @@ impl NacosGrpcClient {
         let calling = async {
             // The semaphore is never closed.
             let _permit = self.permits.acquire().await;
+            if self.token.is_unconfirmed() {
+                return Box::pin(self.send_with_unconfirmed_token(request)).await;
+            }
             self.send(request).await
         };
         let outcome = timeout(self.settings.request_timeout, calling).await;
         outcome.unwrap_or(Err(NacosRequestError::TimedOut))
+    }
+
+    /// A denied request had no effect, so it can be sent again after a login.
+    async fn send_with_unconfirmed_token<R: NacosRequest>(&self, request: &R) -> Result<Payload, NacosRequestError> {
+        let response = self.send(request).await?;
+        match decode_response::<R::Response>(&response)
+            .map(drop)
+            .map_err(NacosRequestError::from)
+        {
+            Ok(()) => self.token.confirm(),
+            Err(failure) if failure.is_denial() => {
+                self.token.replace_unconfirmed(&self.settings, &self.server).await?;
+                return self.send(request).await;
+            }
+            Err(_) => {}
+        }
+        Ok(response)
     }
 
     /// Sends a check of the connection. It does not wait for other requests, because a server that is slow
@@ -113,7 +133,10 @@ impl NacosGrpcClient {
     }
 
     async fn send<R: NacosRequest>(&self, message: &R) -> Result<Payload, NacosRequestError> {
-        let payload = encode_request(message, self.token.headers())
+        let mut headers = self.token.headers();
+        // Nacos takes the application of a subscriber from this header, and not from the label.
+        headers.insert("app".to_owned(), self.settings.application.to_string());
+        let payload = encode_request(message, headers)
             .map_err(|what| NacosRequestError::Fault(ResponseError::Malformed(what)))?;
         // tonic's own limit would reset the call, which looks like the loss of the connection.
         let size = payload.encoded_size();

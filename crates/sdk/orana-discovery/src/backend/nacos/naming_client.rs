@@ -214,6 +214,7 @@ pub(super) async fn change_persistent(
     };
     let metadata = serde_json::to_string(&instance.metadata)
         .map_err(|error| NacosRequestError::Fault(ResponseError::Malformed(error.to_string())))?;
+    client.token.replace_unconfirmed(settings, &client.server).await?;
     let (port, token) = (instance.port.to_string(), client.token.text());
     let mut fields = vec![
         ("namespaceId", &*settings.namespace),

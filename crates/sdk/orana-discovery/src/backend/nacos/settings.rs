@@ -34,6 +34,8 @@ pub(crate) struct NacosSettings {
     pub(crate) lookup_interval: Duration,
     /// Whether consumers are registered.
     pub(crate) register_consumers: bool,
+    /// The name of the application in the server's lists.
+    pub(super) application: Box<str>,
     /// The labels of a connection that describe the application, with the names of the Java client.
     pub(super) labels: Vec<(String, String)>,
     /// The source address of connections; the system chooses if it is absent.
@@ -75,6 +77,7 @@ impl NacosSettings {
             lookup_interval: parameters.duration("lookup-interval")?,
             register_consumers: parameters.flag("register-consumer-url"),
             context_path: parameters.text("contextPath").trim_matches('/').into(),
+            application: parameters.text("app-name").into(),
             labels,
             local_address,
             tls: parse_tls(&parameters)?,
