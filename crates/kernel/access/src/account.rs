@@ -27,6 +27,11 @@ pub const SERVICE_NAME_PREFIX: &str = "token:";
 /// Memory in KiB and number of passes of Argon2id, as OWASP recommends.
 const HASH_COST: (u32, u32) = (19 << 10, 2);
 
+/// Starts a bcrypt hash, and none of Orana's own, which are Base64.
+const BCRYPT_PREFIX: &str = "$2";
+/// Nacos uses 10. Each step doubles the time of a login.
+const MAX_BCRYPT_COST: u32 = 14;
+
 /// How an account proves itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccountKind {
@@ -307,6 +312,34 @@ impl Account {
         Ok(key)
     }
 
+    /// Gives the user the password that it has in Nacos, by its bcrypt hash. The same hash again ends no session.
+    ///
+    /// # Errors
+    /// If the text is no such hash, or the system provides no random numbers.
+    pub fn import_password(&mut self, hash: &str, now: Timestamp) -> io::Result<()> {
+        let cost = hash.strip_prefix(BCRYPT_PREFIX).and_then(|rest| rest.split('$').nth(1));
+        if !cost.is_some_and(|cost| cost.parse().is_ok_and(|cost: u32| cost <= MAX_BCRYPT_COST)) {
+            return Err(io::Error::other("Nacos does not show a bcrypt hash of its password"));
+        }
+        if self.hash() != hash {
+            self.salt = random_text()?;
+            // Its length is unknown, so the user needs a new one before it gets the role of a person.
+            self.has_short_password = true;
+            self.credentials = vec![Credential {
+                hash: hash.to_owned(),
+                session_key: None,
+                created_at: now,
+                expires_at: None,
+            }];
+        }
+        Ok(())
+    }
+
+    /// Whether the user still has the password that it had in Nacos.
+    pub fn is_imported(&self) -> bool {
+        self.hash().starts_with(BCRYPT_PREFIX)
+    }
+
     /// Sets a hash that no password matches, for a user that has only its certificate.
     ///
     /// # Errors
@@ -338,6 +371,11 @@ impl Account {
 
     /// Returns the key for the user's session tokens, or `None` if the password is wrong. Computes one slow hash.
     pub(crate) fn unlock(&self, password: &str) -> io::Result<Option<SessionKey>> {
+        if self.is_imported() {
+            // The bcrypt hash stays, because another one would end the connections of all clients of this user.
+            let is_right = bcrypt::verify(password, self.hash()).unwrap_or(false);
+            return is_right.then(|| Ok(self.derive_secrets(password)?.1)).transpose();
+        }
         let (hash, key) = self.derive_secrets(password)?;
         Ok(is_same_secret(&hash, self.hash()).then_some(key))
     }

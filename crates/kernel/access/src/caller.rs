@@ -16,6 +16,8 @@ use crate::control::{AccessControl, audit_command, shorten};
 use crate::fair_queue::JobPermit;
 use crate::resources::{self, DirectoryEntry};
 
+const MIRROR_NAME: &str = ".migration";
+
 /// A client protocol of the server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -149,13 +151,42 @@ impl Caller {
         Caller::new(control, origin, account.bindings.clone(), Some(account))
     }
 
-    /// Another site only reads, whichever roles its token has.
-    pub(crate) fn of_site_link(control: Arc<AccessControl>, origin: ClientOrigin, account: Account) -> Caller {
+    /// The account without its roles above `limit`. Another site only reads, for example, whichever roles its token has.
+    pub(crate) fn limited_to(
+        control: Arc<AccessControl>,
+        origin: ClientOrigin,
+        account: Account,
+        limit: Role,
+    ) -> Caller {
         let mut bindings = account.bindings.clone();
         for binding in &mut bindings {
-            binding.role = binding.role.min(Role::Reader);
+            binding.role = binding.role.min(limit);
         }
         Caller::new(control, origin, bindings, Some(account))
+    }
+
+    /// Writes what a migration copies from Nacos. Its name is not valid for a stored account.
+    pub(crate) fn mirror(control: Arc<AccessControl>) -> Caller {
+        let origin = ClientOrigin {
+            protocol: ProtocolKind::Http,
+            address: std::net::Ipv4Addr::UNSPECIFIED.into(),
+            is_loopback_port: false,
+            is_encrypted: true,
+            is_proxied: false,
+        };
+        let account = Account::new(AccountKind::User, MIRROR_NAME);
+        Caller::new(
+            control,
+            origin,
+            vec![RoleBinding::everywhere(Role::Operator)],
+            Some(account),
+        )
+        .acting_as(Role::Operator)
+    }
+
+    /// Whether this is the [mirror](AccessControl::mirror_caller) of a migration.
+    pub fn is_mirror(&self) -> bool {
+        self.account().is_some_and(|account| account.name == MIRROR_NAME)
     }
 
     fn new(

@@ -123,6 +123,12 @@ impl AccessControl {
         Caller::unrestricted_viewer(self.clone())
     }
 
+    /// An operator of all namespaces, for the task that copies from Nacos. The member handle shows that the calling code can
+    /// write the whole state anyway.
+    pub fn mirror_caller(self: &Arc<Self>, _: &MemberHandle) -> Caller {
+        Caller::mirror(self.clone())
+    }
+
     /// A client without a password or token. `certificate` is the common name in its verified certificate. If
     /// that names a user who logs in by certificate, the client is this user. Otherwise it is anonymous.
     pub fn identify(self: &Arc<Self>, origin: ClientOrigin, certificate: Option<&str>) -> Caller {

@@ -28,6 +28,8 @@ struct CheckedToken {
     caller: Caller,
     /// `None` for an API token.
     session: Option<SessionToken>,
+    /// Of a token of Nacos.
+    expires_at: Option<Timestamp>,
     checked_at: Timestamp,
 }
 
@@ -61,6 +63,7 @@ impl AccessControl {
         if let Some(text) = text {
             *last.0.lock() = Some(Arc::new(CheckedToken {
                 session: SessionToken::claimed_by(text.expose()),
+                expires_at: crate::nacos_token::claimed_expiry(text.expose()),
                 text,
                 caller: caller.clone(),
                 checked_at: now,
@@ -76,6 +79,7 @@ impl CheckedToken {
             return false;
         };
         now.abs_diff(self.checked_at) < FULL_CHECK_INTERVAL
+            && self.expires_at.is_none_or(|end| now < end)
             && account.account_status(state, now) == AccountStatus::Current
             && (self.session.as_ref()).is_none_or(|session| session.is_open(account, state, now))
     }
@@ -184,6 +188,7 @@ mod tests {
             caller: caller.await.unwrap(),
             session: None,
             checked_at: now + lifetime - 2 * second,
+            expires_at: None,
         };
 
         let holds_at = |time| member.read(|state| checked.still_holds(state, time));

@@ -9,12 +9,15 @@ use orana_core::Secret;
 use orana_core::audit::{AuditEvent, LoginMethod};
 use orana_member::wall_time;
 use orana_sso::ProviderKind;
+use orana_state::{Command, CommandAction};
 
 use crate::account::{Account, AccountKind, TOKEN_PREFIX, is_same_secret, sha256};
+use crate::binding::Role;
 use crate::caller::{AccessDenied, Caller, ClientOrigin, ProtocolKind};
 use crate::control::AccessControl;
 use crate::digest_md5::{DigestChallenge, DigestResponse};
 use crate::login_limiter::{Admission, LoginAttempt};
+use crate::nacos_token::NacosTokenKey;
 use crate::session_token::{SESSION_TOKEN_PREFIX, SessionKey, SessionToken};
 
 /// The least time of a failed check. An invented name costs no slow hash, and this hides the difference.
@@ -98,6 +101,10 @@ impl AccessControl {
         let Some(account) = caller.account() else {
             return Ok((caller, None));
         };
+        let nacos_key = self.nacos_token_key(origin);
+        if let Some(token) = nacos_key.and_then(|key| key.issue(account, wall_time())) {
+            return Ok((caller, Some(token)));
+        }
         let key = match account.kind {
             AccountKind::Service => SessionKey::of_token(password).map_err(unavailable)?,
             AccountKind::External => return Err(AccessDenied::WrongCredentials),
@@ -107,8 +114,32 @@ impl AccessControl {
                 key.ok_or(AccessDenied::WrongCredentials)?
             }
         };
+        self.store_session_key(account, &key).await?;
         let session_token = key.issue(account, wall_time());
         Ok((caller, Some(session_token)))
+    }
+
+    fn nacos_token_key(&self, origin: ClientOrigin) -> Option<NacosTokenKey> {
+        (origin.protocol == ProtocolKind::Nacos).then(|| self.member.read(NacosTokenKey::read))?
+    }
+
+    /// The key of an imported user follows from its password, which Orana first sees at a login.
+    async fn store_session_key(&self, account: &Account, key: &SessionKey) -> Result<(), AccessDenied> {
+        let lacks_key = |user: &Account| user.credential().is_some_and(|one| one.session_key.is_none());
+        if !lacks_key(account) {
+            return Ok(());
+        }
+        let mut user = account.clone();
+        for credential in &mut user.credentials {
+            credential.session_key = Some(key.public_half());
+        }
+        let save = Command::of_server(CommandAction::WriteRecord(user.save()));
+        // A rejection usually means that another login has stored the same key.
+        self.member.propose(save).await.map_err(unavailable)?;
+        match self.user(&account.name) {
+            Some(stored) if !lacks_key(&stored) => Ok(()),
+            _ => Err(unavailable("the account has just changed")),
+        }
     }
 
     /// Checks the response to a SASL challenge, and returns the last message for the client. It needs no TLS,
@@ -202,6 +233,12 @@ impl AccessControl {
             return Ok(self.accept(origin, token, LoginMethod::Token, is_person));
         }
         let Some(name) = name else {
+            if !secret.starts_with(SESSION_TOKEN_PREFIX)
+                && let Some(key) = self.nacos_token_key(origin)
+                && let Some(user) = self.member.read(|state| key.user_of(secret, state, wall_time()))
+            {
+                return Ok(Caller::limited_to(self.clone(), origin, user, Role::Client));
+            }
             // The login was audited when it got this session token.
             let mut session = self.verify_session_token(secret);
             // A load balancer can send the next request to a member that has not yet applied the login.
@@ -352,7 +389,6 @@ impl AccessControl {
 #[cfg(test)]
 mod tests {
     use orana_member::{MemberConfig, MemberHandle};
-    use orana_state::{Command, CommandAction};
 
     use super::*;
 

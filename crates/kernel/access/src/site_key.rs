@@ -46,7 +46,7 @@ impl AccessControl {
         }
         let token = self.token_of_site_key(key);
         let token = token.ok_or_else(|| self.reject_login(origin, "", AccessDenied::WrongCredentials))?;
-        Ok(Caller::of_site_link(self.clone(), origin, token))
+        Ok(Caller::limited_to(self.clone(), origin, token, crate::Role::Reader))
     }
 
     fn token_of_site_key(&self, key: &str) -> Option<Account> {

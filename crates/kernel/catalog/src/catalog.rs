@@ -17,7 +17,7 @@ use crate::health_check::{Lookups, ProbeSlots};
 use crate::index::{DirectoryIndex, ListCache};
 use crate::service::ServiceCache;
 use crate::subscriber::{ListReads, SubscriberSource};
-use crate::{CatalogError, Listing};
+use crate::{CatalogError, Listing, UpstreamLink};
 
 /// Maximum number of attempts of a write if other clients change the same record.
 pub(crate) const MAX_ATTEMPTS: usize = 16;
@@ -58,6 +58,7 @@ pub struct Catalog {
     fork_changes: watch::Sender<()>,
     pub(crate) lookups: Arc<Lookups>,
     pub(crate) probe_slots: ProbeSlots,
+    pub(crate) upstream_link: Mutex<Option<Weak<dyn UpstreamLink>>>,
 }
 
 /// The party in whose name a write is made.
@@ -94,6 +95,7 @@ impl Catalog {
             fork_changes: watch::Sender::new(()),
             lookups: Arc::default(),
             probe_slots: ProbeSlots::default(),
+            upstream_link: Mutex::default(),
             member,
             config,
             feed,

@@ -30,6 +30,7 @@ mod service;
 mod site_copy;
 mod site_link;
 mod subscriber;
+mod upstream;
 mod view;
 
 pub use api_terms::{
@@ -70,4 +71,5 @@ pub use subscriber::{
     ClientLabel, ClientSubscriptions, ConfigListener, ListProgress, ListRead, ListReads, Listeners, Subscriber,
     SubscriberIndex, SubscriberReport, SubscriberSource,
 };
+pub use upstream::{ForwardedWrite, MirroredConfig, Upstream, UpstreamLink};
 pub use view::{Exception, FeatureRecord, Records, UnrestrictedView, View, configs_of};

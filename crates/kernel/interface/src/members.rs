@@ -51,6 +51,11 @@ impl Members {
         }
     }
 
+    /// The ID of the cluster.
+    pub fn cluster_id(&self) -> String {
+        self.member.cluster_id().to_string()
+    }
+
     /// The name of this member.
     pub fn own_name(&self) -> String {
         let id = self.member.status().member;

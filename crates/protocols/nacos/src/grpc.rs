@@ -141,6 +141,28 @@ impl NacosGrpcAdapter {
         self.connections.all().into_iter().map(describe).collect()
     }
 
+    /// The application of each connection; empty for one that names none.
+    pub fn applications(&self) -> Vec<String> {
+        let connections = self.connections.all().into_iter();
+        let names = connections.map(|connection| connection.setup.labels.get("AppName").cloned());
+        names.map(Option::unwrap_or_default).collect()
+    }
+
+    /// Asks up to `count` clients to connect again, and returns their number. Closes the connections that have ignored an
+    /// earlier request. Their instances stay listed meanwhile.
+    pub fn ask_to_reconnect(&self, count: usize) -> usize {
+        let now = std::time::Instant::now();
+        let mut connections = self.connections.all();
+        connections
+            .extract_if(.., |connection| connection.has_ignored_move(now))
+            .for_each(|connection| connection.send_elsewhere());
+        connections
+            .iter()
+            .filter(|connection| connection.ask_to_move(now))
+            .take(count)
+            .count()
+    }
+
     /// Number of clients.
     pub fn connection_count(&self) -> usize {
         self.connections.len()

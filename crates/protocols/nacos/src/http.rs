@@ -232,10 +232,17 @@ fn console() -> Router<Arc<NacosAdapter>> {
         .route("/nacos/v1/console/namespaces", namespaces_v1)
         .route("/nacos/v2/console/namespace", namespace_v2)
         .route("/nacos/v2/console/namespace/list", get(v2!(namespace::list_v2)))
-        .route("/nacos/v1/console/server/state", get(v1!(operator::server_state)))
+        .route("/nacos/v1/console/server/state", get(identified_state))
         .route("/nacos/v3/admin/core/state", get(v2!(operator::server_state)));
     for path in LOGIN_PATHS {
         router = router.route(&format!("/nacos/{path}"), post(operator::login));
     }
     router
+}
+
+/// The header lets a migration notice that the address of Nacos leads to this cluster.
+async fn identified_state(request: NamingRequest) -> impl axum::response::IntoResponse {
+    let cluster = request.catalog().member().cluster_id().to_string();
+    let response = plain(operator::server_state(request).await);
+    ([(orana_core::registry::CLUSTER_ID_HEADER, cluster)], response)
 }

@@ -78,6 +78,10 @@ pub struct DrainStatus {
     pub safe_at: Option<Timestamp>,
     /// The subscribers of its services, also those at the sites that follow this one.
     pub consumers: DrainConsumers,
+    /// Whether consumers of a drained service may still be connected to Nacos, during a migration. Orana cannot tell when
+    /// they have the new list.
+    #[serde(default)]
+    pub has_nacos_subscribers: bool,
     /// The addresses of the members that did not respond. `consumers` lacks their clients.
     pub unresponsive_members: Vec<String>,
     /// The members whose clients have not all reconnected or polled since an interruption or a UDP push. The drain

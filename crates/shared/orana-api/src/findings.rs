@@ -150,6 +150,8 @@ findings! {
     Warning WebhookFailing of Other(webhook) { webhook: String, reason: String }
     /// The link to another site is down. The caller may not see its `reason`.
     Warning SiteLinkDown of Other(site) { site: String, reason: Option<String> }
+    /// The mirror of a migration cannot read Nacos. The caller may not see the `reason`.
+    Warning MirrorFailing { reason: Option<String> }
     /// The leader cannot list or watch Kubernetes pods. The caller may not see the `reason`.
     Warning PodWatchFailing { reason: Option<String> }
     /// The leader cannot open the readiness gates of pods. The caller may not see the `reason`.

@@ -37,6 +37,7 @@ pub mod instances;
 mod mask;
 mod message;
 mod message_code;
+pub mod migration;
 pub mod monitor;
 pub mod namespaces;
 pub mod overview;

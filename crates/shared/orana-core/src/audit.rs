@@ -285,6 +285,11 @@ pub enum AuditEvent {
         /// Whether it was deleted.
         deleted: bool,
     },
+    /// A step of a migration from Nacos was requested.
+    MigrationStep {
+        /// As the command names it, such as `start` or `move 10%`.
+        step: String,
+    },
 }
 
 /// The part of the audit log that stores an event. Each has its own size limit, so that a flood of events in one
@@ -374,6 +379,7 @@ impl AuditEvent {
             | Self::GroupRemoved(_)
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
+            | Self::MigrationStep { .. }
             | Self::WebhookAdded { .. }
             | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }
@@ -458,6 +464,7 @@ impl AuditEvent {
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }
+            | Self::MigrationStep { .. }
             | Self::WebhookAdded { .. }
             | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }
@@ -533,6 +540,7 @@ impl AuditEvent {
             | Self::TokenAdded(_)
             | Self::TokenRemoved(_)
             | Self::AclSet { .. }
+            | Self::MigrationStep { .. }
             | Self::WebhookAdded { .. }
             | Self::WebhookRemoved { .. }
             | Self::BackupStarted { .. }

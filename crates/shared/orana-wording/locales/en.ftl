@@ -34,6 +34,11 @@ site_link_down = The link to site { $site } is down.
         [none] {""}
        *[other] Reason: { $reason }.
     } `orana sites` shows how long its instances stay, and `orana site update` changes the link.
+mirror_failing = Orana cannot mirror Nacos.
+    .advice = { $reason ->
+        [none] {""}
+       *[other] Reason: { $reason }.
+    } Nacos drops the instances that have moved to Orana after two minutes, and Orana drops those of Nacos after ten. Check the nodes and the credentials; `orana migration start` replaces them.
 pod_watch_failing = Orana cannot watch the pods in Kubernetes.
     .advice = { $reason ->
         [none] {""}

@@ -34,6 +34,11 @@ site_link_down = 与站点 { $site } 的连接已中断。
         [none] {""}
        *[other] 原因：{ $reason }。
     }`orana sites` 会显示其实例还能保留多久；`orana site update` 可修改连接。
+mirror_failing = Orana 无法镜像 Nacos。
+    .advice = { $reason ->
+        [none] {""}
+       *[other] 原因：{ $reason }。
+    }两分钟后，Nacos 会移除已迁到 Orana 的实例；十分钟后，Orana 会移除来自 Nacos 的实例。请检查节点和凭据，可以用 `orana migration start` 替换它们。
 pod_watch_failing = Orana 无法监听 Kubernetes 中的 Pod。
     .advice = { $reason ->
         [none] {""}

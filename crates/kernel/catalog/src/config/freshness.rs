@@ -51,6 +51,7 @@ impl Catalog {
         if self.member.may_be_isolated() {
             let _ = tokio::time::timeout(MAX_CATCH_UP_TIME, self.member.catch_up()).await;
         }
+        self.refresh_config(caller, id).await?;
         if !self.prepare_config_read().await? {
             self.member
                 .admit_config_read(caller.name(), (caller.origin().address, id))?;

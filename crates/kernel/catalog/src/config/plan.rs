@@ -19,7 +19,7 @@ use super::id::ConfigLocation;
 use super::stored::{VersionRecord, holds_document};
 use super::{AttributePatch, Audience, Config, ConfigId, ConfigPatch, MAX_CONFIG_BYTES, Version};
 use crate::catalog::MAX_ATTEMPTS;
-use crate::{Author, Catalog, CatalogError, Service};
+use crate::{Author, Catalog, CatalogError, ForwardedWrite, Service, Upstream};
 
 /// In commands, the version that matches every node.
 const ANY_VERSION: i32 = -1;
@@ -71,6 +71,8 @@ pub struct ConfigPlan {
     needs_audit: bool,
     /// Replaces `change` if a client only writes a metadata revision outside the tree.
     revision_record: Option<RecordWrite>,
+    /// What the writer of these configs must accept first.
+    pub(crate) forwarded: Vec<ForwardedWrite>,
 }
 
 /// Checks a caller's scopes, and the ACLs of the configuration and its history. An account that may read or change one
@@ -152,6 +154,11 @@ impl ConfigId {
             || is_rule_of_granted_service(services, caller, self, Access::Write)
     }
 
+    /// Whether the config with this content is a mapping, a service definition or a metadata revision.
+    pub fn is_generated_content(&self, content: &orana_api::ContentBytes) -> bool {
+        self.is_generated() || content.as_utf8().is_some_and(|text| is_metadata_document(self, text))
+    }
+
     /// Whether an ACL hides the configuration or one of its versions.
     pub fn is_protected(&self, state: &State) -> bool {
         !is_permitted_by_acls(state, self, Access::Read)
@@ -160,7 +167,7 @@ impl ConfigId {
 
 impl ConfigWrite {
     /// Empty content deletes the config.
-    fn written_version(&self) -> Option<&Version> {
+    pub(crate) fn written_version(&self) -> Option<&Version> {
         self.version.as_ref().filter(|version| !version.content.is_empty())
     }
 }
@@ -181,6 +188,18 @@ impl ConfigPlan {
         if let Author::Client(caller) = author {
             check_permissions(state, services, caller, &write.id, Access::Write)?;
         }
+        let Some(forwarded) = Upstream::route(state, write)? else {
+            return self.add_locally(state, write);
+        };
+        let conditional = ConfigWrite {
+            expected: Some(forwarded.changed),
+            ..write.clone()
+        };
+        self.forwarded.push(forwarded);
+        self.add_locally(state, &conditional)
+    }
+
+    pub(crate) fn add_locally(&mut self, state: &State, write: &ConfigWrite) -> Result<(), CatalogError> {
         let version = write.written_version();
         version.map_or(Ok(()), check_size)?;
         let id = &write.id;
@@ -380,11 +399,8 @@ impl Publication {
 
     /// Whether this is a mapping or metadata, which every Dubbo provider publishes again when it starts.
     fn is_generated(&self, id: &ConfigId) -> bool {
-        let content = self
-            .patch
-            .as_ref()
-            .and_then(|patch| patch.content.as_ref()?.bytes.as_utf8());
-        id.is_generated() || content.is_some_and(|content| is_metadata_document(id, content))
+        let content = self.patch.as_ref().and_then(|patch| patch.content.as_ref());
+        content.map_or_else(|| id.is_generated(), |content| id.is_generated_content(&content.bytes))
     }
 
     fn audit_event(&self, id: &ConfigId) -> AuditEvent {
@@ -416,6 +432,7 @@ impl Catalog {
         // Dubbo providers do not wait for the leader, so that they can restart while quorum is lost.
         let may_lag = || self.member.has_other_members() && !publication.is_generated(id);
         for _ in 0..MAX_ATTEMPTS {
+            self.refresh_config(caller, id).await?;
             let mut planned = self.plan_publication(caller, id, publication);
             // A lagging follower can mistake a write for a repetition, or reject a correct checksum.
             if matches!(planned, Ok(None) | Err(CatalogError::Replaced(_))) && may_lag() {
@@ -461,6 +478,19 @@ impl Catalog {
     /// [`CatalogError::Replaced`] if another client has changed one of the configurations since the plan was
     /// made. Also if an ACL rejects a write, or this member cannot write.
     pub async fn commit(
+        &self,
+        author: Author<'_>,
+        note: AuditNote,
+        plan: ConfigPlan,
+    ) -> Result<Revision, CatalogError> {
+        if plan.forwarded.is_empty() {
+            self.commit_locally(author, note, plan).await
+        } else {
+            Box::pin(self.commit_forwarded(author, note, plan)).await
+        }
+    }
+
+    pub(crate) async fn commit_locally(
         &self,
         author: Author<'_>,
         note: AuditNote,

@@ -27,7 +27,7 @@ const DEFAULT_WARM_UP: Duration = Duration::from_mins(10);
 pub struct Registration {
     /// `None` for ZooKeeper and `dubbo://`.
     pub protocol: Option<ClientProtocol>,
-    /// Like `protocol`, but for a remote instance the protocol of its client at the other site.
+    /// Like `protocol`, but for a remote or mirrored instance the protocol that its client uses over there.
     pub origin: Option<ClientProtocol>,
     /// The clients that can call it.
     pub kind: InstanceKind,
@@ -138,6 +138,7 @@ impl Registration {
     ) -> Registration {
         let origin = match entry.protocol {
             Some(ClientProtocol::Site) => origin_of(record.and_then(|record| record.details.as_deref())),
+            Some(ClientProtocol::Import) if entry.client.is_some() => Some(ClientProtocol::Nacos),
             local => local,
         };
         Registration {
@@ -201,6 +202,11 @@ impl Registration {
             protocol: self.protocol?,
             client: self.client,
         })
+    }
+
+    /// Whether a migration has copied it from Nacos.
+    pub fn is_mirrored(&self) -> bool {
+        self.protocol == Some(ClientProtocol::Import) && self.client.is_some()
     }
 
     /// The protocol in answers of the API.

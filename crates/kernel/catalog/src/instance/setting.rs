@@ -16,7 +16,7 @@ use orana_state::{CommandAction, InstanceRecord, RejectionReason, ServiceDirecto
 
 use super::DEFAULT_WEIGHT;
 use crate::catalog::MAX_ATTEMPTS;
-use crate::{Author, Catalog, CatalogError, CorruptRecord, Instance, ServiceId};
+use crate::{Author, Catalog, CatalogError, CorruptRecord, Instance, Registration, ServiceId};
 
 /// What an operator wants an instance to be like. Only the differences from its registration are kept, so that
 /// everything else follows what its client registers later.
@@ -189,6 +189,10 @@ impl Catalog {
                 return Err(CatalogError::Conflict(format!(
                     "`{subject}` is registered at the site `{site}`; change it there, or drain its address here"
                 )));
+            }
+            let is_mirrored = |instance: &&Instance| instance.registrations.iter().all(Registration::is_mirrored);
+            if let Some(instance) = instance.filter(|instance| is_mirrored(instance) && !caller.is_mirror()) {
+                self.forward_setting(service, instance, change).await?;
             }
             let sets_check = matches!(&change.check, Some(Some(check)) if check.method != CheckMethod::Manual);
             if (sets_check || change.healthy.is_some()) && !instance.is_some_and(Instance::is_persistent) {

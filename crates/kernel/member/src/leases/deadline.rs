@@ -175,6 +175,13 @@ impl LeaseDeadline {
         (has_missed_heartbeats != self.has_missed_heartbeats.load(Ordering::Relaxed)).then_some(has_missed_heartbeats)
     }
 
+    /// Whether its client sends heartbeats, and two thirds of the time until it counts as unhealthy have passed without
+    /// one. Only the leader knows of all heartbeats.
+    pub fn is_overdue(&self, now: Instant) -> bool {
+        let unhealthy_after_ms = i64::from(self.unhealthy_after_ms.load(Ordering::Relaxed));
+        unhealthy_after_ms > 0 && millis(now) - self.renewed_ms.load(Ordering::Relaxed) >= unhealthy_after_ms * 2 / 3
+    }
+
     /// Gives the lease its full period. A silent one stays silent until its client renews it.
     pub(super) fn restart(&self, now: Instant) {
         if self.has_missed_heartbeats.load(Ordering::Relaxed) {

@@ -131,6 +131,10 @@ areas! {
     PodRegistrants = "pod-registrants",
     /// Failing requests to the API server of Kubernetes, by their purpose.
     PodWatch = "pod-watch",
+    /// The migration from Nacos, with one record for each of its parts.
+    Migration = "migration",
+    /// The configs that a migration has copied from Nacos, by namespace, group and data ID.
+    MirroredConfigs = "mirrored-configs",
 }
 
 /// Which memory limit applies to a record write.
@@ -162,6 +166,7 @@ impl Area {
                 | Area::CanaryChoices
                 | Area::RolloutPolicies
                 | Area::ProbePolicies
+                | Area::Migration
         )
     }
 
@@ -184,6 +189,7 @@ impl Area {
             | Area::ConfigHistory
             | Area::Drafts
             | Area::Mutes
+            | Area::MirroredConfigs
             | Area::Imports => AreaGrowth::Global(GrowthKind::Data),
             Area::Reverts
             | Area::IdempotencyKeys
@@ -198,6 +204,7 @@ impl Area {
             | Area::DrainSequence
             | Area::Accounts
             | Area::SiteLinks
+            | Area::Migration
             | Area::Rollouts
             | Area::CanaryChoices
             | Area::Webhooks

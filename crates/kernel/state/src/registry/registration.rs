@@ -50,7 +50,8 @@ pub enum ClientProtocol {
     /// Eureka.
     Eureka,
     /// None: the registration is a copy from another registry. Any other registration of the instance
-    /// replaces it.
+    /// replaces it. A mirror's copy, which has a [client](RegistrationKey::client), can be registered again beside that
+    /// one, and takes over without a gap when the instance returns to the other registry.
     Import,
     /// None: the registration is a copy from another site, which its service needs now; see [`crate::registry::site`].
     Site,

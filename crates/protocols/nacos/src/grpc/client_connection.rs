@@ -36,6 +36,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time in which a client that was asked to move closes its connection.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
+/// A client that obeys a request to move has left by then, unless it is very busy.
+const USUAL_MOVE_TIME: Duration = Duration::from_secs(5);
 /// Time after which a shed client is disconnected if it has ignored the request to move.
 const SHED_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time after which a client with a lost request is asked to reconnect. This paces a client whose password stays wrong.
@@ -371,6 +373,11 @@ impl ClientConnection {
         self.tracked.note_move(now);
         self.pushes.push(Push::Reset);
         true
+    }
+
+    /// The Go client acknowledges a request to move that names no address, and stays.
+    pub(super) fn has_ignored_move(&self, now: Instant) -> bool {
+        self.asked_to_move.lock().is_some_and(|at| at + USUAL_MOVE_TIME <= now)
     }
 
     pub(super) fn note_stream_closed(&self) {

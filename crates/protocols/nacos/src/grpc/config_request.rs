@@ -92,6 +92,11 @@ fn failure(kind: &str, error: &ConfigError) -> Payload {
 }
 
 async fn query(context: &RequestContext<'_>, key: &NacosConfigKey, tag: &str) -> Response {
+    if let Ok(id) = config_id_of_key(key)
+        && let Err(error) = context.adapter.catalog.refresh_config(&context.caller, &id).await
+    {
+        return failure(context.response_kind, &error.into()).into();
+    }
     let is_current = match context.adapter.catalog.prepare_config_read().await {
         Ok(is_current) => is_current,
         Err(error) => return failure(context.response_kind, &error.into()).into(),

@@ -47,6 +47,7 @@ impl AuditEvent {
             Self::NamespaceCreated { .. } => "create namespace",
             Self::NamespaceUpdated { .. } => "change namespace",
             Self::NamespaceDeleted { .. } => "delete namespace",
+            Self::MigrationStep { .. } => "migrate",
             Self::SiteAdded { .. } => "add site",
             Self::SiteUpdated { .. } => "change site",
             Self::SiteRemoved { .. } => "remove site",
@@ -115,6 +116,7 @@ impl AuditEvent {
                 format!("{} ({})", problem.subject, problem.kind)
             }
             Self::WebhookAdded { name } | Self::WebhookRemoved { name } => name.clone(),
+            Self::MigrationStep { step } => step.clone(),
             Self::SiteAdded { site }
             | Self::SiteUpdated { site }
             | Self::SiteRemoved { site }

@@ -49,6 +49,7 @@ impl AuditEvent {
                 service.iter_mut().for_each(truncate_text);
             }
             Self::WebhookAdded { name } | Self::WebhookRemoved { name } => truncate_text(name),
+            Self::MigrationStep { step } => truncate_text(step),
             Self::SiteAdded { site }
             | Self::SiteUpdated { site }
             | Self::SiteRemoved { site }

@@ -31,7 +31,7 @@ impl State {
         {
             return Err(RejectionReason::LeaseGone);
         }
-        if key.protocol == ClientProtocol::Import && self.is_registered_by_client(key) {
+        if key.protocol == ClientProtocol::Import && key.client.is_none() && self.is_registered_by_client(key) {
             return Err(RejectionReason::NodeExists);
         }
         let found = self
