@@ -23,6 +23,7 @@ mod import;
 mod init;
 mod instance;
 mod login;
+mod migration;
 mod namespace;
 mod probe;
 mod problem;
@@ -191,7 +192,10 @@ commands! {
         Certificate(certificate::CertificateCommand),
     }
     "Other registries" {
-        /// Migrate from ZooKeeper, Nacos or Eureka
+        /// Replace a running Nacos without restarting applications
+        #[command(visible_alias = "migrations")]
+        Migration(migration::MigrationCommand),
+        /// Copy the data of ZooKeeper, Nacos or Eureka
         Import(import::ImportCommand),
         /// Copy the data to ZooKeeper or Nacos to roll back a migration
         Export(export::ExportCommand),

@@ -9,7 +9,7 @@
 //! | `-n`, `-A` and the default namespace | [`args::namespace_args`] |
 //! | a question before a risky change; `--yes` | [`terminal::confirmation::ConfirmationArgs`] |
 //! | tables, differences and notes, in color on a terminal | [`terminal::print`], [`terminal::table_cell`] |
-//! | the HTTP API of a Nacos server | [`migration::nacos_api`] |
+//! | the HTTP API of a Nacos server | [`migration::nacos`] |
 //! | progress bars | [`terminal::progress`] |
 //! | durations and addresses | [`args::grammar`] |
 #![deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)]

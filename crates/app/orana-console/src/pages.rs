@@ -5,6 +5,7 @@ mod cluster;
 pub(crate) mod configs;
 mod deployments;
 mod diagnostics;
+mod migration;
 mod section;
 mod sites;
 mod subject;
@@ -79,6 +80,7 @@ pub(crate) async fn open(request: &PageRequest) -> PageResult {
         ["probes", rest @ ..] => Box::pin(probes::open(request, rest)).await,
         ["gates", rest @ ..] => Box::pin(gates::open(request, rest)).await,
         ["instances", rest @ ..] => Box::pin(instances::open(request, rest)).await,
+        ["migration", rest @ ..] => Box::pin(migration::open(request, rest)).await,
         ["monitor", rest @ ..] => Box::pin(monitor::open(request, rest)).await,
         ["namespaces", rest @ ..] => Box::pin(namespaces::open(request, rest)).await,
         ["problems", rest @ ..] => Box::pin(overview::mutes::open(request, rest)).await,

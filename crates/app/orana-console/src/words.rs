@@ -44,6 +44,7 @@ const TOPICS: &[TopicFile] = topics![
     "namespaces",
     "cluster",
     "sites",
+    "migration",
     "clients",
     "incidents",
     "rollouts",

@@ -28,6 +28,7 @@ use std::time::Duration;
 use orana_catalog::{Instance, Service, ServiceKind};
 use orana_kernel::{Kernel, SystemCaller};
 use orana_member::supervisor::Supervisor;
+use orana_migration::Migration;
 use orana_sites::Sites;
 use orana_traffic::Traffic;
 
@@ -58,6 +59,7 @@ pub struct Deployments {
     kernel: Arc<Kernel>,
     sites: Arc<Sites>,
     traffic: Arc<Traffic>,
+    migration: Arc<Migration>,
     apply_times: ApplyTimes,
     drains: DrainObservations,
     deregistrations: Arc<Deregistrations>,
@@ -65,17 +67,19 @@ pub struct Deployments {
 
 impl Deployments {
     /// Creates the feature. A drain waits for the consumers of other `sites`, and asks `traffic` whether rules would
-    /// leave a consumer without a provider.
+    /// leave a consumer without a provider. During a `migration`, it cannot vouch for the consumers on Nacos.
     pub fn new(
         kernel: Arc<Kernel>,
         sites: Arc<Sites>,
         traffic: Arc<Traffic>,
+        migration: Arc<Migration>,
         apply_times: ApplyTimes,
     ) -> Arc<Deployments> {
         Arc::new(Deployments {
             kernel,
             sites,
             traffic,
+            migration,
             apply_times,
             drains: DrainObservations::default(),
             deregistrations: Arc::default(),

@@ -53,6 +53,8 @@ pub struct Features {
     pub configs: Arc<Configs>,
     /// For the drains and overrides of an instance.
     pub deployments: Arc<Deployments>,
+    /// For a mirror that fails.
+    pub migration: Arc<orana_migration::Migration>,
     /// For problems with links.
     pub sites: Arc<Sites>,
     /// For the effect of rules on a service's health, and for call rates.

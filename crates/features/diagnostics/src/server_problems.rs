@@ -122,6 +122,7 @@ impl Diagnostics {
         );
         let mut problems = self.problems_of(&members);
         problems.extend(of_links);
+        problems.extend(Box::pin(self.features.migration.problem(caller)).await);
         let records = self.kernel.records(caller);
         problems.extend(orana_kubernetes::api_problems(&records, caller));
         problems.extend(crate::webhooks::failing_webhooks(&records));

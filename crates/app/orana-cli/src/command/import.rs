@@ -24,7 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::args::server_args::ServerArgs;
 use crate::discovery::registry::{block_on, parse_registry};
 use crate::failure::{CommandError, FailureKind};
-use crate::migration::nacos_api::check_address;
+use crate::migration::nacos::check_address;
 use crate::migration::zookeeper_migration;
 
 /// The arguments of `orana import`.
@@ -35,7 +35,7 @@ pub(crate) struct ImportCommand {
     /// sessions
     #[arg(long, value_name = "URL")]
     from: String,
-    /// Keep syncing until interrupted, and report which clients still use the old registry
+    /// Keep syncing from ZooKeeper or Eureka until interrupted, and report which clients still use the old registry
     #[arg(long, conflicts_with_all = ["dry_run", "undo"])]
     follow: bool,
     /// Show what would be imported without changing anything
@@ -84,6 +84,10 @@ impl ImportCommand {
                 } else {
                     block_on(import.run())
                 }
+            }
+            Some("nacos") if self.follow => {
+                let message = "`--follow` is for ZooKeeper and Eureka; `orana migration start` mirrors a running Nacos";
+                Err(CommandError::new(FailureKind::Usage, message))
             }
             Some("nacos") => {
                 check_address(&url, "--only /NAMESPACE")?;

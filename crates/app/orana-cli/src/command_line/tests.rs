@@ -7,7 +7,15 @@ const ACTIONS: &str =
     "call capacity demo drain explain export import init login logout server status undo version whoami";
 
 /// Nouns that have nothing to list. On their own, they print their help.
-const WITHOUT_LIST: [&str; 6] = ["api", "auth", "backup", "certificate", "config canary", "shell"];
+const WITHOUT_LIST: [&str; 7] = [
+    "api",
+    "auth",
+    "backup",
+    "certificate",
+    "config canary",
+    "migration",
+    "shell",
+];
 
 /// Synonyms of `list`, `get`, `create`, `update`, `delete` and `watch`.
 const FORBIDDEN_VERBS: &str = "ls show describe view info add new change modify rename remove rm follow tail";

@@ -19,6 +19,7 @@ pub(crate) enum Section {
     Cluster,
     Namespaces,
     Webhooks,
+    Migration,
     Access,
     /// Not in the navigation.
     Search,
@@ -27,7 +28,7 @@ pub(crate) enum Section {
 }
 
 impl Section {
-    pub(crate) const NAVIGATION: [Section; 14] = [
+    pub(crate) const NAVIGATION: [Section; 15] = [
         Section::Overview,
         Section::Services,
         Section::Applications,
@@ -41,6 +42,7 @@ impl Section {
         Section::Cluster,
         Section::Namespaces,
         Section::Webhooks,
+        Section::Migration,
         Section::Access,
     ];
 
@@ -71,6 +73,7 @@ impl Section {
             Section::Monitor => "/monitor",
             Section::Events => "/events",
             Section::Webhooks => "/webhooks",
+            Section::Migration => "/migration",
             Section::Changes => "/changes",
             Section::Clients => "/clients",
             Section::Tree => "/tree",
@@ -101,6 +104,7 @@ impl Section {
             Section::Monitor => "monitor",
             Section::Events => "events",
             Section::Webhooks => "export",
+            Section::Migration => "compare",
             Section::Changes => "clock",
             Section::Clients => "clients",
             Section::Tree => "tree",
@@ -113,7 +117,7 @@ impl Section {
 
     /// Whether the navigation offers it to a user with this role.
     pub(crate) fn is_offered(self, request: &PageRequest) -> bool {
-        self != Section::Webhooks || request.session.role == Some(Role::Admin)
+        !matches!(self, Section::Webhooks | Section::Migration) || request.session.role == Some(Role::Admin)
     }
 
     /// The message of the heading above this entry.

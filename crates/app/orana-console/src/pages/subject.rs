@@ -31,7 +31,7 @@ fn subject_of(segments: &[&str], namespace: &str, node: &str) -> ChangeSubject {
         }
         ["configs", ..] => NamespacePart::Configs,
         ["rules", ..] => NamespacePart::Rules,
-        ["changes" | "access" | "webhooks", ..] => return ChangeSubject::Audit,
+        ["changes" | "access" | "migration" | "webhooks", ..] => return ChangeSubject::Audit,
         ["tree", ..] => return ChangeSubject::Node(format!("/{}", node.trim_matches('/'))),
         _ => return ChangeSubject::Settings,
     };

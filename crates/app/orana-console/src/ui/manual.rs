@@ -62,6 +62,7 @@ fn page_of(kind: Kind) -> &'static str {
         Kind::GrpcPortBlocked => "troubleshooting/nacos-clients.md",
         Kind::NoAdministrator | Kind::TokenRevoked => "operate/users.md",
         Kind::WebhookFailing => "operate/webhooks.md",
+        Kind::MirrorFailing => "guides/migrate-from-nacos.md",
         Kind::SiteLinkDown => "operate/sites.md",
         Kind::RemoteOnly => "operate/site-failover.md",
         Kind::Blocked | Kind::Invalid | Kind::NoMatch | Kind::Misplaced => "guides/governance.md",

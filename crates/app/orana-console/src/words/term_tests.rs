@@ -81,6 +81,8 @@ fn every_term_has_its_labels_in_both_languages() {
     assert_labeled::<orana_api::cluster::MemberRole>(&["cluster-role"]);
     assert_labeled::<orana_api::events::EventKind>(&["events-kind", "events-why"]);
     assert_labeled::<orana_api::explain::SettingSource>(&["rules-present", "services-source"]);
+    assert_labeled::<orana_api::migration::MigrationStage>(&["migration-stage", "migration-stage-hint"]);
+    assert_labeled::<orana_api::migration::MigrationStep>(&["migration-step", "migration-step-hint"]);
     assert_labeled::<orana_api::monitor::Grouping>(&["monitor-by", "monitor-row"]);
     assert_labeled::<orana_api::findings::Severity>(&["severity"]);
     assert_labeled::<orana_api::overview::SearchHitKind>(&["search-kind"]);

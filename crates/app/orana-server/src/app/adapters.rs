@@ -105,14 +105,13 @@ impl Adapters {
         };
         member.set_connection_counter(connected.connection_counter());
 
-        let measured = connected.clone();
         let features = Arc::new(RunningFeatures::start(
             kernel,
             system,
             &access,
             config,
             ports,
-            Box::new(move || measured.report()),
+            connected.clone(),
             tasks,
         ));
         let instances = InstanceApi::new(
@@ -248,7 +247,7 @@ impl ConnectedAdapters {
         [self.member.task_monitor().health(now), self.task_monitor.health(now)].concat()
     }
 
-    fn report(&self) -> ProtocolReport {
+    pub(super) fn report(&self) -> ProtocolReport {
         ProtocolReport {
             load: self.load(),
             traffic: ProtocolKind::ALL.map(|protocol| self.traffic(protocol)),

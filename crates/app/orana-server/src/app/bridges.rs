@@ -1,15 +1,34 @@
-//! Implements the traits through which protocol adapters use features. Neither side depends on the other.
+//! Implements the traits through which protocol adapters and features use each other. Neither side depends on the other.
 
 use axum::response::Response;
 use orana_access::Caller;
 use orana_api::monitor::PrometheusTargetList;
 use orana_api::transfers::{CloneConfigs, ImportConfigs, TransferPlan};
+use orana_catalog::{NewRegistration, ServiceId};
 use orana_core::{BoxFuture, NamespaceId, Revision};
+use orana_migration::NacosPort;
 use orana_protocol_http::OperatorTopics;
 use orana_protocol_nacos::NacosFeatures;
+use orana_state::LeaseId;
 use orana_transport::ApiError;
+use orana_wire::nacos::Instance;
 
+use super::adapters::ConnectedAdapters;
 use super::features::RunningFeatures;
+
+impl NacosPort for ConnectedAdapters {
+    fn applications(&self) -> Vec<String> {
+        self.nacos.grpc.applications()
+    }
+
+    fn ask_to_reconnect(&self, count: usize) -> usize {
+        self.nacos.grpc.ask_to_reconnect(count)
+    }
+
+    fn translate(&self, service: &ServiceId, instance: Instance, lease: LeaseId) -> Result<NewRegistration, String> {
+        orana_protocol_nacos::imported_registration(&service.namespace, &service.grouped_name(), instance, lease)
+    }
+}
 
 impl NacosFeatures for RunningFeatures {
     fn check_namespace<'a>(

@@ -7,14 +7,16 @@ use orana_accounts::Accounts;
 use orana_catalog::Catalog;
 use orana_configs::Configs;
 use orana_deployments::{ApplyTimes, Deployments};
-use orana_diagnostics::{ClientPort, Diagnostics, DiagnosticsSettings, Features, ProtocolLoad};
+use orana_diagnostics::{ClientPort, Diagnostics, DiagnosticsSettings, Features};
 use orana_kernel::{Kernel, KernelSettings, SystemCaller};
 use orana_kubernetes::{Kubernetes, PodApi};
 use orana_member::supervisor::Supervisor;
+use orana_migration::Migration;
 use orana_sites::Sites;
 use orana_traffic::{Traffic, TrafficSettings};
 use orana_transport::routing::{ApiRouter, RequestCheck};
 
+use super::adapters::ConnectedAdapters;
 use crate::config::ServerConfig;
 
 /// The features of a running server.
@@ -26,6 +28,7 @@ pub(super) struct RunningFeatures {
     pub(super) configs: Arc<Configs>,
     deployments: Arc<Deployments>,
     pub(super) diagnostics: Arc<Diagnostics>,
+    migration: Arc<Migration>,
     pub(super) sites: Arc<Sites>,
     pub(super) traffic: Arc<Traffic>,
 }
@@ -38,11 +41,12 @@ impl RunningFeatures {
         access: &Arc<AccessControl>,
         config: &ServerConfig,
         ports: Vec<ClientPort>,
-        protocol_load: ProtocolLoad,
+        adapters: ConnectedAdapters,
         tasks: &Supervisor,
     ) -> RunningFeatures {
         let accounts = Accounts::new(kernel.clone(), access.clone(), config.data.clone());
         let sites = Sites::new(kernel.clone());
+        let migration = Migration::new(kernel.clone(), access.clone(), Box::new(adapters.clone()));
         let settings = TrafficSettings {
             directory: config.data.join("monitor"),
             prometheus: config.prometheus.clone(),
@@ -53,11 +57,18 @@ impl RunningFeatures {
             dubbo: config.drain_apply_dubbo,
             other: config.drain_apply_other,
         };
-        let deployments = Deployments::new(kernel.clone(), sites.clone(), traffic.clone(), apply_times);
+        let deployments = Deployments::new(
+            kernel.clone(),
+            sites.clone(),
+            traffic.clone(),
+            migration.clone(),
+            apply_times,
+        );
         let others = Features {
             accounts: accounts.clone(),
             configs: configs.clone(),
             deployments: deployments.clone(),
+            migration: migration.clone(),
             sites: sites.clone(),
             traffic: traffic.clone(),
         };
@@ -65,11 +76,12 @@ impl RunningFeatures {
             ports,
             monitor: config.monitor,
         };
-        let diagnostics = Diagnostics::new(kernel.clone(), others, settings, protocol_load);
+        let diagnostics = Diagnostics::new(kernel.clone(), others, settings, Box::new(move || adapters.report()));
 
         configs.spawn_tasks(&system, tasks);
         deployments.spawn_tasks(&system, tasks);
         diagnostics.spawn_tasks(&system, tasks);
+        migration.spawn_tasks(&system, tasks);
         sites.spawn_tasks(&system, tasks);
         traffic.spawn_tasks(&system, tasks);
         RunningFeatures {
@@ -79,6 +91,7 @@ impl RunningFeatures {
             configs,
             deployments,
             diagnostics,
+            migration,
             sites,
             traffic,
         }
@@ -97,6 +110,7 @@ impl RunningFeatures {
             self.configs.routes(),
             self.deployments.routes(),
             self.diagnostics.routes(),
+            self.migration.routes(),
             self.sites.routes(),
             self.traffic.routes(),
         ];

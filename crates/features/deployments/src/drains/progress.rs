@@ -71,6 +71,7 @@ pub(super) struct DrainProgress {
     pub(super) state: DrainState,
     /// Whether all members and sites have confirmed the state.
     pub(super) is_verified: bool,
+    has_nacos_subscribers: bool,
     /// The time at which the wait ends.
     safe_at: Option<Timestamp>,
 }
@@ -166,6 +167,7 @@ impl DrainTimes {
             followers,
             state,
             is_verified,
+            has_nacos_subscribers: false,
             safe_at,
         }
     }
@@ -244,10 +246,30 @@ impl Deployments {
             .await;
         let revisions = list_revisions(&self.kernel.unfiltered_state(Exception::DrainProgress), drain);
         let followers = self.observe_followers(drain).await;
-        let mut observations = self.drains.0.lock();
-        let times = observations.entry(drain.revision).or_default();
-        times.accept_clean_lists(drain, revisions, &mut report);
-        times.progress(drain, report, followers, wall_time())
+        let mut progress = {
+            let mut observations = self.drains.0.lock();
+            let times = observations.entry(drain.revision).or_default();
+            times.accept_clean_lists(drain, revisions, &mut report);
+            times.progress(drain, report, followers, wall_time())
+        };
+        if progress.state == DrainState::Safe && Box::pin(self.may_have_nacos_subscribers(&directories)).await {
+            progress.state = DrainState::Unverified;
+            progress.is_verified = false;
+            progress.has_nacos_subscribers = true;
+        }
+        progress
+    }
+
+    async fn may_have_nacos_subscribers(&self, directories: &[ServiceDirectory]) -> bool {
+        if !self.migration.is_mirroring() {
+            return false;
+        }
+        let Ok(view) = self.kernel.unrestricted_view(Exception::DrainProgress).await else {
+            return true;
+        };
+        let services = directories.iter().flat_map(|directory| view.in_directory(directory));
+        let ids = services.map(|service| service.id.clone()).collect();
+        self.migration.may_have_subscribers(ids).await
     }
 
     /// The subscribers at this site.
@@ -323,6 +345,7 @@ impl Deployments {
             consumers,
             followers,
             taken_over_by,
+            has_nacos_subscribers: progress.has_nacos_subscribers,
             unresponsive_members: progress.unresponsive_members,
             members_missing_clients,
             serves_elsewhere,

@@ -10,7 +10,7 @@ use crate::clients::{elements, text};
 use crate::os::random::{one_in, pick, random};
 
 /// The pages from which the account follows links.
-pub(super) const CONSOLE_PAGES: [&str; 22] = [
+pub(super) const CONSOLE_PAGES: [&str; 23] = [
     "/",
     "/counts",
     "/search?q=class",
@@ -23,6 +23,7 @@ pub(super) const CONSOLE_PAGES: [&str; 22] = [
     "/configs",
     "/events",
     "/gates",
+    "/migration",
     "/monitor",
     "/namespaces",
     "/problems",

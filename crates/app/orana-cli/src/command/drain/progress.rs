@@ -65,6 +65,9 @@ fn headline(status: &DrainStatus) -> String {
         (DrainState::Safe, Some(site)) => {
             format!("no calls from this site; drain it in site {site} before you stop it")
         }
+        (DrainState::Unverified, _) if status.has_nacos_subscribers => {
+            "unverified: consumers on Nacos may still call it".to_owned()
+        }
         (DrainState::Unverified, _) => "unverified: their clients may still call it".to_owned(),
         (DrainState::Applying, _) => "consumers are still applying the list".to_owned(),
         (DrainState::Notifying, _) => {

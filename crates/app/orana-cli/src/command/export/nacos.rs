@@ -14,6 +14,7 @@ use orana_api::accounts::GetSession;
 use orana_api::drains::ListDrains;
 use orana_api::services::{ListNamespaces, Namespace};
 use orana_core::{NamespaceId, ServiceUrl};
+use orana_migration::nacos_api::{CONCURRENCY, DocumentId, NacosApi, NacosError};
 
 use self::plan::{DocumentStatus, ExportPlan, PlannedDocument};
 use self::survey::ExportSurvey;
@@ -22,7 +23,7 @@ use crate::args::server_args::ServerArgs;
 use crate::command::config::{PolicyArg, abort_error};
 use crate::discovery::registry::block_on;
 use crate::failure::{CommandError, FailureKind};
-use crate::migration::nacos_api::{CONCURRENCY, DocumentId, NacosApi, check_address};
+use crate::migration::nacos::{check_address, connect};
 use crate::terminal::confirmation::ConfirmationArgs;
 use crate::terminal::print;
 
@@ -103,7 +104,7 @@ impl NacosExportArgs {
             );
             return Err(CommandError::new(FailureKind::Failed, message));
         }
-        let nacos = block_on(NacosApi::connect(url))?;
+        let nacos = block_on(connect(url))?;
         let survey = server.wait(ExportSurvey::read(server, &nacos, &namespaces))?;
         let lacking = print_warnings(&survey, &drained);
         let plan = ExportPlan::new(survey.own, survey.nacos, &survey.skipped);
@@ -207,7 +208,7 @@ impl NacosExportArgs {
         for batch in namespaces.chunks(1).chain(others.chunks(CONCURRENCY)) {
             let outcomes = join_all(batch.iter().map(|planned| apply(planned, nacos))).await;
             for (planned, outcome) in batch.iter().zip(outcomes) {
-                match outcome {
+                match outcome.map_err(CommandError::from) {
                     Ok(()) => {}
                     Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => return Err(error),
                     Err(error) => {
@@ -224,7 +225,7 @@ impl NacosExportArgs {
     }
 }
 
-async fn apply(planned: &PlannedDocument, nacos: &NacosApi) -> Result<(), CommandError> {
+async fn apply(planned: &PlannedDocument, nacos: &NacosApi) -> Result<(), NacosError> {
     match planned.status {
         DocumentStatus::OnlyInNacos => planned.document.remove(nacos).await,
         status => planned.document.write(nacos, status == DocumentStatus::New).await,

@@ -6,24 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use orana_api::imports::{ConfigTimes, ImportStats, RegistrationCopy};
 use orana_core::{PUBLIC_NAMESPACE, ServiceUrl, Timestamp};
+use orana_migration::nacos_api::{
+    ApiVersion, CONCURRENCY, ConfigPages, DocumentId, DocumentTimes, ListedConfig, NacosApi, NacosDocument,
+};
 use orana_wire::nacos::content_md5;
 
 use super::polling::{LiveInstance, LiveInstances, PolledImport, PolledRegistry};
 use super::report::ImportAction;
 use super::stat_copier::send_stats;
 use crate::failure::{CommandError, FailureKind};
-use crate::migration::nacos_api::{
-    ApiVersion, CONCURRENCY, ConfigPages, DocumentId, DocumentTimes, ListedConfig, NacosApi, NacosDocument,
-    server_address,
-};
+use crate::migration::nacos::{api_of_server, connect, server_address};
 
 pub(super) struct NacosRegistry {
     name: String,
     url: ServiceUrl,
-    /// The result of the last round, so that `--follow` does not repeat its notes.
-    unlisted: UnlistedInstances,
-    /// The checksums of the configurations that need no further look until they change in the source.
-    settled: BTreeMap<DocumentId, String>,
     /// Whether the operator knows that the source tells no times.
     has_noted_times: bool,
 }
@@ -52,14 +48,8 @@ impl NacosRegistry {
         NacosRegistry {
             name: format!("nacos://{}", server_address(url)),
             url: url.clone(),
-            unlisted: UnlistedInstances::new(),
-            settled: BTreeMap::new(),
             has_noted_times: false,
         }
-    }
-
-    fn is_settled(&self, listed: &ListedConfig) -> bool {
-        listed.md5.is_some() && self.settled.get(&listed.id) == listed.md5.as_ref()
     }
 
     /// Copies some configurations of a list, with their times.
@@ -72,7 +62,7 @@ impl NacosRegistry {
         let mut documents = Vec::new();
         let responses = join_all(batch.iter().map(|listed| source.config(listed))).await;
         for (listed, response) in batch.iter().zip(responses) {
-            match unless_unreachable(response)? {
+            match unless_unreachable(response.map_err(CommandError::from))? {
                 Ok(document) => documents.extend(document),
                 Err(reason) => import.report.fail(&listed.id.path(), &reason),
             }
@@ -82,12 +72,10 @@ impl NacosRegistry {
             source: self.name.clone(),
             ..ImportStats::default()
         };
-        let mut settled = Vec::new();
         for (document, change) in documents.iter().zip(changes) {
             let md5 = content_md5(document.text().unwrap_or_default());
             match (change, document.times) {
-                (DocumentChange::Rejected(_), _) => continue,
-                (DocumentChange::Keep, _) => {}
+                (DocumentChange::Rejected(_) | DocumentChange::Keep, _) => {}
                 (_, Some(times)) => request.configs.extend(config_times(&document.id, &md5, times)),
                 (_, None) if self.has_noted_times => {}
                 (_, None) => {
@@ -98,23 +86,17 @@ impl NacosRegistry {
                     );
                 }
             }
-            settled.push((document.id.clone(), md5));
         }
-        import.copy_times(&request).await?;
-        self.settled.extend(settled);
-        Ok(())
+        import.copy_times(&request).await
     }
+}
 
-    fn note_unlisted(&mut self, unlisted: UnlistedInstances, import: &PolledImport<'_>) {
-        for (path, count) in &unlisted {
-            if import.includes(path) && self.unlisted.get(path) != Some(count) {
-                import.report.note(&format!(
-                    "note: `{path}` has {count} disabled instances that are not copied; \
-                     register the persistent ones here if you need them"
-                ));
-            }
-        }
-        self.unlisted = unlisted;
+fn note_unlisted(unlisted: &UnlistedInstances, import: &PolledImport<'_>) {
+    for (path, count) in unlisted.iter().filter(|(path, _)| import.includes(path)) {
+        import.report.note(&format!(
+            "note: `{path}` has {count} disabled instances that are not copied; \
+             register the persistent ones here if you need them"
+        ));
     }
 }
 
@@ -124,7 +106,7 @@ impl PolledRegistry for NacosRegistry {
     }
 
     async fn copy(&mut self, import: &mut PolledImport<'_>) -> Result<LiveInstances, CommandError> {
-        let source = NacosApi::connect(&self.url).await?;
+        let source = connect(&self.url).await?;
         let mut created = source.namespaces().await?;
         let mut namespaces = BTreeSet::from([String::new()]);
         namespaces.extend(created.iter().map(|document| document.id.namespace().to_owned()));
@@ -143,7 +125,7 @@ impl PolledRegistry for NacosRegistry {
             let mut pages = ConfigPages::new(&source, namespace);
             while let Some(mut listed) = pages.next_page().await? {
                 seen.extend(listed.iter().map(|listed| listed.id.clone()));
-                listed.retain(|listed| import.includes(&listed.id.path()) && !self.is_settled(listed));
+                listed.retain(|listed| import.includes(&listed.id.path()));
                 for batch in listed.chunks(CONCURRENCY) {
                     self.copy_configs(&source, batch, import).await?;
                 }
@@ -153,8 +135,7 @@ impl PolledRegistry for NacosRegistry {
             import.copy_documents(&persistent).await?;
             seen.extend(persistent.into_iter().map(|document| document.id));
         }
-        self.note_unlisted(unlisted, import);
-        self.settled.retain(|id, _| seen.contains(id));
+        note_unlisted(&unlisted, import);
         let mut vanished = import.imported_documents();
         vanished.retain(|id| !seen.contains(id));
         import.remove_documents(vanished).await?;
@@ -265,7 +246,7 @@ impl PolledImport<'_> {
 
     /// Copies documents, and returns what has become of each.
     async fn copy_documents(&mut self, documents: &[NacosDocument]) -> Result<Vec<DocumentChange>, CommandError> {
-        let destination = NacosApi::of_server(self.server, ApiVersion::V1)?;
+        let destination = api_of_server(self.server, ApiVersion::V1)?;
         let mut changes = Vec::with_capacity(documents.len());
         for batch in documents.chunks(CONCURRENCY) {
             let outcomes = join_all(batch.iter().map(|document| self.copy_document(document, &destination))).await;
@@ -330,7 +311,7 @@ impl PolledImport<'_> {
 
     /// Removes documents that were not changed since their import. Returns the number of the others.
     async fn remove_documents(&mut self, documents: Vec<DocumentId>) -> Result<usize, CommandError> {
-        let destination = NacosApi::of_server(self.server, ApiVersion::V1)?;
+        let destination = api_of_server(self.server, ApiVersion::V1)?;
         let mut kept = 0;
         for id in documents {
             match unless_unreachable(self.remove_document(&id, &destination).await)? {

@@ -201,6 +201,9 @@ impl DrainsTemplate<'_> {
                     .with("members", status.unresponsive_members.join(", ")),
             );
         }
+        if status.has_nacos_subscribers {
+            warnings.push(request.say("migration-drain-unverified"));
+        }
         if !status.members_missing_clients.is_empty() {
             let members = status.members_missing_clients.join(", ");
             warnings.push(request.say("drains-missing-clients").with("members", members));

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use orana_migration::nacos_api::{DocumentId, NacosDocument};
 use orana_wire::discovery::ApplicationNames;
-
-use crate::migration::nacos_api::{DocumentId, NacosDocument};
 
 /// The group in which Dubbo 3 maps each interface to its applications.
 const MAPPING_GROUP: &str = "mapping";

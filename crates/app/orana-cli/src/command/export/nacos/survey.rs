@@ -8,11 +8,12 @@ use orana_api::MAX_PAGE_SIZE;
 use orana_api::configs::{ConfigSummary, ListConfigs};
 use orana_api::services::Namespace;
 use orana_core::{NamespaceId, PUBLIC_NAMESPACE};
+use orana_migration::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
 
 use super::plan::Inventory;
 use crate::args::server_args::{RESPONSE_TIMEOUT, ServerArgs};
 use crate::failure::CommandError;
-use crate::migration::nacos_api::{ApiVersion, CONCURRENCY, ConfigPages, DocumentId, NacosApi, NacosDocument};
+use crate::migration::nacos::api_of_server;
 
 /// What the servers have in the exported namespaces.
 #[derive(Default)]
@@ -88,7 +89,7 @@ impl ExportSurvey {
         nacos: &NacosApi,
         namespaces: &[Namespace],
     ) -> Result<ExportSurvey, CommandError> {
-        let own = NacosApi::of_server(server, ApiVersion::V3)?;
+        let own = api_of_server(server, ApiVersion::V3)?;
         let mut survey = ExportSurvey::default();
         insert(&mut survey.nacos, nacos.namespaces().await?);
         let is_exported = |id: &DocumentId| namespaces.iter().any(|namespace| namespace.id == id.namespace());

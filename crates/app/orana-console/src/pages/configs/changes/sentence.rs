@@ -205,6 +205,7 @@ fn event_sentence(request: &PageRequest, entry: &AuditEntry, event: &AuditEvent)
         AuditEvent::NamespaceCreated { .. } => (request.say("changes-did-create-namespace"), plain()),
         AuditEvent::NamespaceUpdated { .. } => (request.say("changes-did-change-namespace"), plain()),
         AuditEvent::NamespaceDeleted { .. } => (request.say("changes-did-delete-namespace"), plain()),
+        AuditEvent::MigrationStep { .. } => (request.say("migration-did-step"), plain()),
         AuditEvent::SiteAdded { .. } => (request.say("changes-did-add-site"), plain()),
         AuditEvent::SiteUpdated { .. } => (request.say("changes-did-change-site"), plain()),
         AuditEvent::SiteRemoved { .. } => (request.say("changes-did-remove-site"), plain()),

@@ -1,5 +1,10 @@
 //! Lists what a Nacos server has: namespaces, configurations, and services with their instances.
 
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "each request fails with the cases of `NacosError`"
+)]
+
 use orana_wire::nacos::{Instance, content_md5};
 
 use super::document::{CONFIGS_V1, CONFIGS_V3, DocumentId, NacosDocument, namespace_parameter};
@@ -7,8 +12,7 @@ use super::responses::{
     ConfigDetails, ConfigPage, ConfigRow, Envelope, InstanceRow, InstanceRows, NamespaceList, NamespaceRow,
     ServedConfig, ServiceDetailPage, ServiceDetails, ServicePage, ServiceRow,
 };
-use super::{ApiVersion, NAMESPACE_LIST_V3, NAMESPACES_V1, NacosApi, decode, fields, unexpected};
-use crate::failure::{CommandError, FailureKind};
+use super::{ApiVersion, NAMESPACE_LIST_V3, NAMESPACES_V1, NacosApi, NacosError, decode, fields, unexpected};
 
 /// Configurations in one answer.
 const CONFIG_PAGE_SIZE: &str = "100";
@@ -16,7 +20,7 @@ const CONFIG_PAGE_SIZE: &str = "100";
 const SERVICE_PAGE_SIZE: &str = "200";
 
 /// Reads the configurations of one namespace page by page.
-pub(crate) struct ConfigPages<'a> {
+pub struct ConfigPages<'a> {
     api: &'a NacosApi,
     namespace: &'a str,
     /// Counted from 1; `None` after the last one.
@@ -24,24 +28,25 @@ pub(crate) struct ConfigPages<'a> {
 }
 
 /// A configuration in a list.
-pub(crate) struct ListedConfig {
-    pub(crate) id: DocumentId,
+pub struct ListedConfig {
+    /// Which one it is.
+    pub id: DocumentId,
     /// The checksum of its text, if the list has that or the text.
-    pub(crate) md5: Option<String>,
+    pub md5: Option<String>,
     row: ConfigRow,
 }
 
 /// A service with its instances.
-pub(crate) struct ListedService {
+pub struct ListedService {
     /// `GROUP@@NAME`
-    pub(crate) name: String,
+    pub name: String,
     /// Healthy or not, enabled or not.
-    pub(crate) instances: Vec<Instance>,
+    pub instances: Vec<Instance>,
     /// The number of further instances. r-nacos counts the disabled ones, but lists them nowhere.
-    pub(crate) unlisted: usize,
+    pub unlisted: usize,
 }
 
-fn valid(rows: Vec<InstanceRow>) -> Vec<Instance> {
+pub(super) fn valid(rows: Vec<InstanceRow>) -> Vec<Instance> {
     let instances = rows.into_iter().filter_map(|row| match row {
         InstanceRow::Valid(instance) => Some(instance),
         InstanceRow::Invalid(_) => None,
@@ -51,7 +56,7 @@ fn valid(rows: Vec<InstanceRow>) -> Vec<Instance> {
 
 impl<'a> ConfigPages<'a> {
     /// `namespace` is empty for the public one.
-    pub(crate) fn new(api: &'a NacosApi, namespace: &'a str) -> ConfigPages<'a> {
+    pub fn new(api: &'a NacosApi, namespace: &'a str) -> ConfigPages<'a> {
         ConfigPages {
             api,
             namespace,
@@ -60,7 +65,7 @@ impl<'a> ConfigPages<'a> {
     }
 
     /// `None` after the last page.
-    pub(crate) async fn next_page(&mut self) -> Result<Option<Vec<ListedConfig>>, CommandError> {
+    pub async fn next_page(&mut self) -> Result<Option<Vec<ListedConfig>>, NacosError> {
         let Some(page) = self.next else {
             return Ok(None);
         };
@@ -83,7 +88,7 @@ impl<'a> ConfigPages<'a> {
 
 impl NacosApi {
     /// The namespaces that were created. The public one exists everywhere, and is not among them.
-    pub(crate) async fn namespaces(&self) -> Result<Vec<NacosDocument>, CommandError> {
+    pub async fn namespaces(&self) -> Result<Vec<NacosDocument>, NacosError> {
         let rows: Vec<NamespaceRow> = match self.version {
             ApiVersion::V1 => self.get::<NamespaceList>(NAMESPACES_V1, &Vec::new()).await?.data,
             ApiVersion::V3 => self.get_data(NAMESPACE_LIST_V3, &Vec::new()).await?,
@@ -94,7 +99,7 @@ impl NacosApi {
         Ok(documents.collect())
     }
 
-    async fn search(&self, namespace: &str, page: usize) -> Result<ConfigPage, CommandError> {
+    async fn search(&self, namespace: &str, page: usize) -> Result<ConfigPage, NacosError> {
         let mut query = fields([
             ("search", "accurate"),
             ("pageNo", &page.to_string()),
@@ -106,7 +111,8 @@ impl NacosApi {
         }
         query.push(("tenant", namespace.to_owned()));
         // r-nacos looks for names that are empty, and Nacos requires them.
-        if let Ok(found) = self.get::<ConfigPage>(CONFIGS_V1, &query).await
+        if self.may_be_rnacos
+            && let Ok(found) = self.get::<ConfigPage>(CONFIGS_V1, &query).await
             && found.page_items.is_some()
         {
             return Ok(found);
@@ -116,7 +122,7 @@ impl NacosApi {
     }
 
     /// Reads what the list leaves out. `None` if the configuration was deleted since, or has no text.
-    pub(crate) async fn config(&self, listed: &ListedConfig) -> Result<Option<NacosDocument>, CommandError> {
+    pub async fn config(&self, listed: &ListedConfig) -> Result<Option<NacosDocument>, NacosError> {
         let details = match self.version {
             ApiVersion::V1 => Some(self.details_v1(listed).await?),
             ApiVersion::V3 => self.details_v3(&listed.id).await?,
@@ -124,7 +130,7 @@ impl NacosApi {
         Ok(details.and_then(|details| NacosDocument::config(listed.id.clone(), details)))
     }
 
-    async fn details_v1(&self, listed: &ListedConfig) -> Result<ConfigDetails, CommandError> {
+    async fn details_v1(&self, listed: &ListedConfig) -> Result<ConfigDetails, NacosError> {
         let mut query = listed.id.fields(self.version);
         query.push(("show", "all".to_owned()));
         let body = self.find(CONFIGS_V1, &query).await?.unwrap_or_default();
@@ -144,7 +150,7 @@ impl NacosApi {
         })
     }
 
-    async fn details_v3(&self, id: &DocumentId) -> Result<Option<ConfigDetails>, CommandError> {
+    pub(super) async fn details_v3(&self, id: &DocumentId) -> Result<Option<ConfigDetails>, NacosError> {
         let query = id.fields(self.version);
         let Some(body) = self.find(CONFIGS_V3, &query).await? else {
             return Ok(None);
@@ -161,7 +167,7 @@ impl NacosApi {
     }
 
     /// The services of a namespace.
-    pub(crate) async fn services(&self, namespace: &str) -> Result<Vec<ListedService>, CommandError> {
+    pub async fn services(&self, namespace: &str) -> Result<Vec<ListedService>, NacosError> {
         if self.version == ApiVersion::V3 {
             return self.services_v3(namespace).await;
         }
@@ -182,7 +188,7 @@ impl NacosApi {
     }
 
     /// The request for the instances of one service has only those of one cluster, so this one is better.
-    async fn services_v3(&self, namespace: &str) -> Result<Vec<ListedService>, CommandError> {
+    async fn services_v3(&self, namespace: &str) -> Result<Vec<ListedService>, NacosError> {
         let mut services = Vec::new();
         for page in 1_usize.. {
             let query = fields([
@@ -208,7 +214,7 @@ impl NacosApi {
         Ok(services)
     }
 
-    async fn service_rows(&self, namespace: &str) -> Result<Vec<ServiceRow>, CommandError> {
+    pub(super) async fn service_rows(&self, namespace: &str) -> Result<Vec<ServiceRow>, NacosError> {
         let mut services = Vec::new();
         for page in 1_usize.. {
             let query = fields([
@@ -216,7 +222,8 @@ impl NacosApi {
                 ("pageSize", SERVICE_PAGE_SIZE),
                 ("namespaceId", namespace),
             ]);
-            let found: ServicePage = self.get("/nacos/v1/ns/catalog/services", &query).await?;
+            let path = self.path("/nacos/v1/ns/catalog/services", "/nacos/v3/admin/ns/service/list");
+            let found: ServicePage = self.get_either(path, &query).await?;
             let is_empty = found.service_list.is_empty();
             services.extend(found.service_list);
             if is_empty || services.len() >= found.count.unwrap_or_default() {
@@ -227,18 +234,18 @@ impl NacosApi {
     }
 
     /// The names of the clusters of a service. Empty if the server does not report them, like r-nacos.
-    pub(super) async fn clusters(&self, namespace: &str, service: &str) -> Result<Vec<String>, CommandError> {
+    pub(super) async fn clusters(&self, namespace: &str, service: &str) -> Result<Vec<String>, NacosError> {
         let query = fields([("namespaceId", namespace), ("serviceName", service)]);
         match self.get::<ServiceDetails>("/nacos/v1/ns/catalog/service", &query).await {
             Ok(found) => Ok(found.clusters.into_iter().map(|cluster| cluster.name).collect()),
-            Err(error @ CommandError::Message(FailureKind::Unreachable, _)) => Err(error),
+            Err(error) if error.is_unreachable() => Err(error),
             // The status for an unknown service depends on the version.
             Err(_) => Ok(Vec::new()),
         }
     }
 
     /// The instances of `GROUP@@NAME` that clients get, healthy or not.
-    async fn instances(&self, namespace: &str, service: &str) -> Result<Vec<InstanceRow>, CommandError> {
+    async fn instances(&self, namespace: &str, service: &str) -> Result<Vec<InstanceRow>, NacosError> {
         let query = fields([
             ("serviceName", service),
             ("namespaceId", namespace),
@@ -254,7 +261,7 @@ impl NacosApi {
         namespace: &str,
         service: &str,
         count: usize,
-    ) -> Result<Vec<InstanceRow>, CommandError> {
+    ) -> Result<Vec<InstanceRow>, NacosError> {
         let mut disabled = Vec::new();
         for cluster in self.clusters(namespace, service).await? {
             let query = fields([

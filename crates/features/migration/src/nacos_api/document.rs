@@ -1,5 +1,10 @@
 //! What is written through the API of Nacos: namespaces, configurations and persistent instances.
 
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "each request fails with the cases of `NacosError`"
+)]
+
 use std::fmt;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -8,8 +13,7 @@ use orana_core::{PUBLIC_NAMESPACE, percent};
 use orana_wire::nacos::Instance;
 
 use super::responses::ConfigDetails;
-use super::{ApiVersion, Fields, NAMESPACES_V1, NacosApi, decode, fields};
-use crate::failure::CommandError;
+use super::{ApiVersion, Fields, NAMESPACES_V1, NacosApi, NacosError, decode, fields};
 
 pub(super) const CONFIGS_V1: &str = "/nacos/v1/cs/configs";
 pub(super) const CONFIGS_V3: &str = "/nacos/v3/admin/cs/config";
@@ -17,13 +21,17 @@ const INSTANCE_V1: &str = "/nacos/v1/ns/instance";
 
 /// Identifies a document. An empty namespace is the public one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum DocumentId {
+#[allow(missing_docs, reason = "the fields have the names that Nacos uses")]
+pub enum DocumentId {
+    /// By its ID.
     Namespace(String),
+    /// A config. `key` is its data ID.
     Config {
         namespace: String,
         group: String,
         key: String,
     },
+    /// A persistent instance.
     Instance {
         namespace: String,
         /// `GROUP@@NAME`
@@ -33,22 +41,26 @@ pub(crate) enum DocumentId {
     },
 }
 
+/// A namespace, a config or a persistent instance, with its content.
 #[derive(Clone, Debug)]
-pub(crate) struct NacosDocument {
-    pub(crate) id: DocumentId,
+pub struct NacosDocument {
+    /// Which one it is.
+    pub id: DocumentId,
     /// The hash of the content, as [`DocumentId::read`] returns it.
-    pub(crate) content: u64,
+    pub content: u64,
     /// Of a configuration, if the server tells them.
-    pub(crate) times: Option<DocumentTimes>,
+    pub times: Option<DocumentTimes>,
     /// The parameters of the request that writes it in version 3, without those of the id.
     fields: Fields,
 }
 
 /// Milliseconds since 1970.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DocumentTimes {
-    pub(crate) created_at: i64,
-    pub(crate) modified_at: i64,
+pub struct DocumentTimes {
+    /// The first write.
+    pub created_at: i64,
+    /// The latest write.
+    pub modified_at: i64,
 }
 
 /// Version 3 calls the public namespace by its name.
@@ -89,7 +101,8 @@ impl fmt::Display for DocumentId {
 }
 
 impl DocumentId {
-    pub(crate) fn parse(text: &str) -> Option<DocumentId> {
+    /// The inverse of its `Display`.
+    pub fn parse(text: &str) -> Option<DocumentId> {
         let parts = text
             .split('/')
             .map(|part| Some(percent::decode(part).ok()?.into_owned()));
@@ -112,7 +125,8 @@ impl DocumentId {
         })
     }
 
-    pub(crate) fn instance(namespace: &str, service: &str, instance: &Instance) -> DocumentId {
+    /// `service` is `GROUP@@NAME`.
+    pub fn instance(namespace: &str, service: &str, instance: &Instance) -> DocumentId {
         DocumentId::Instance {
             namespace: namespace.to_owned(),
             service: service.to_owned(),
@@ -122,7 +136,7 @@ impl DocumentId {
     }
 
     /// Empty for the public namespace.
-    pub(crate) fn namespace(&self) -> &str {
+    pub fn namespace(&self) -> &str {
         match self {
             DocumentId::Namespace(namespace)
             | DocumentId::Config { namespace, .. }
@@ -131,7 +145,7 @@ impl DocumentId {
     }
 
     /// The path for `--only` and messages: `/NAMESPACE/GROUP/NAME`.
-    pub(crate) fn path(&self) -> String {
+    pub fn path(&self) -> String {
         let public = |namespace: &str| match namespace {
             "" => "public".to_owned(),
             namespace => namespace.to_owned(),
@@ -199,7 +213,7 @@ impl DocumentId {
     }
 
     /// The hash of the content; `None` if the document does not exist. The server must have version 1.
-    pub(crate) async fn read(&self, server: &NacosApi) -> Result<Option<u64>, CommandError> {
+    pub async fn read(&self, server: &NacosApi) -> Result<Option<u64>, NacosError> {
         if let DocumentId::Namespace(_) = self {
             let namespaces = server.namespaces().await?;
             let found = namespaces.iter().find(|namespace| namespace.id == *self);
@@ -223,7 +237,7 @@ impl DocumentId {
     }
 
     /// Removes the document from Orana, which needs no cluster to find an instance.
-    pub(crate) async fn remove(&self, server: &NacosApi) -> Result<(), CommandError> {
+    pub async fn remove(&self, server: &NacosApi) -> Result<(), NacosError> {
         let version = server.version;
         server
             .send(Method::DELETE, self.api_path(version), &self.fields(version))
@@ -254,7 +268,7 @@ fn present<const N: usize>(fields: [(&'static str, Option<String>); N]) -> Field
 
 impl NacosDocument {
     /// `None` for the public namespace, which exists everywhere.
-    pub(crate) fn namespace(id: &str, name: &str, description: &str) -> Option<NacosDocument> {
+    pub fn namespace(id: &str, name: &str, description: &str) -> Option<NacosDocument> {
         let is_public = id.is_empty() || id == PUBLIC_NAMESPACE;
         (!is_public).then(|| NacosDocument {
             id: DocumentId::Namespace(id.to_owned()),
@@ -288,17 +302,18 @@ impl NacosDocument {
     }
 
     /// A configuration without attributes.
-    #[cfg(test)]
-    pub(crate) fn of_text(id: DocumentId, text: &str) -> NacosDocument {
-        let details = ConfigDetails {
-            content: Some(text.to_owned()),
-            ..ConfigDetails::default()
+    pub fn of_text(id: DocumentId, text: &str) -> NacosDocument {
+        let blank = NacosDocument {
+            id,
+            content: 0,
+            times: None,
+            fields: Fields::new(),
         };
-        NacosDocument::config(id, details).unwrap()
+        blank.with_text(text.to_owned())
     }
 
     /// A persistent instance.
-    pub(crate) fn instance(namespace: &str, service: &str, instance: &Instance) -> NacosDocument {
+    pub fn instance(namespace: &str, service: &str, instance: &Instance) -> NacosDocument {
         NacosDocument {
             id: DocumentId::instance(namespace, service, instance),
             content: instance_content(instance),
@@ -313,18 +328,18 @@ impl NacosDocument {
         }
     }
 
-    fn field(&self, wanted: &str) -> Option<&str> {
+    pub(crate) fn field(&self, wanted: &str) -> Option<&str> {
         let found = self.fields.iter().find(|(name, _)| *name == wanted);
         found.map(|(_, value)| value.as_str())
     }
 
     /// The text of a configuration.
-    pub(crate) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         self.field("content")
     }
 
     /// The same configuration with another text.
-    pub(crate) fn with_text(mut self, text: String) -> NacosDocument {
+    pub fn with_text(mut self, text: String) -> NacosDocument {
         self.content = hash(&text);
         self.fields.retain(|(name, _)| *name != "content");
         self.fields.push(("content", text));
@@ -332,7 +347,7 @@ impl NacosDocument {
     }
 
     /// The content for a comparison by people: the text of a configuration, or else a line for each field.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         if let Some(text) = self.text() {
             return text.to_owned();
         }
@@ -345,7 +360,7 @@ impl NacosDocument {
     }
 
     /// Creates or replaces the document.
-    pub(crate) async fn write(&self, server: &NacosApi, is_new: bool) -> Result<(), CommandError> {
+    pub async fn write(&self, server: &NacosApi, is_new: bool) -> Result<(), NacosError> {
         let version = server.version;
         let mut form = self.id.fields(version);
         form.extend(self.fields.iter().cloned());
@@ -371,7 +386,7 @@ impl NacosDocument {
     }
 
     /// Removes the document from the server that has listed it.
-    pub(crate) async fn remove(&self, server: &NacosApi) -> Result<(), CommandError> {
+    pub async fn remove(&self, server: &NacosApi) -> Result<(), NacosError> {
         let mut query = self.id.fields(server.version);
         query.extend(self.field("clusterName").map(|name| ("clusterName", name.to_owned())));
         server

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 
 use orana_api::client::excerpt;
-use orana_core::Secret;
 use orana_wire::nacos::{Instance, content_md5};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
@@ -43,13 +42,6 @@ pub(super) fn check_change(response: &[u8]) -> Result<(), String> {
     } else {
         Err(format!("the server returned `{}`", excerpt(response)))
     }
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(super) struct Login {
-    #[serde(deserialize_with = "or_default")]
-    pub(super) access_token: Secret,
 }
 
 #[derive(Deserialize)]
@@ -155,7 +147,9 @@ pub(super) struct ServiceWithInstances {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ServicePage {
+    #[serde(alias = "pageItems")]
     pub(super) service_list: Vec<ServiceRow>,
+    #[serde(alias = "totalCount")]
     pub(super) count: Option<usize>,
 }
 
@@ -169,6 +163,8 @@ pub(super) struct ServiceRow {
     /// The number of its instances, with the disabled ones.
     #[serde(deserialize_with = "or_default")]
     pub(super) ip_count: usize,
+    #[serde(deserialize_with = "or_default")]
+    pub(super) healthy_instance_count: usize,
 }
 
 #[derive(Default, Deserialize)]
@@ -201,7 +197,7 @@ pub(super) enum InstanceRow {
     Invalid(IgnoredAny),
 }
 
-fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(from: D) -> Result<T, D::Error> {
+pub(super) fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(from: D) -> Result<T, D::Error> {
     Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
