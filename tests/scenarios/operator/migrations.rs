@@ -1,10 +1,13 @@
 //! Moves to Orana and back while both registries run: what `orana import` keeps, Nacos 3 and its ZIP files,
-//! `orana export --to nacos://`, and the guides.
+//! `orana migration`, `orana export --to nacos://`, and the guides.
 
 mod clickhouse;
 mod guides;
+mod java_releases;
+mod mirror;
 mod nacos;
 mod nacos3_gateway;
+mod running_nacos;
 mod stats;
 
 use std::fs;
@@ -12,6 +15,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::host::paths;
 use orana_tests::servers::nacos_server::GRPC_PORT_OFFSET;
 use orana_tests::{ServerProduct, ServerSetup, TestScenario, TestServer};
@@ -32,6 +38,12 @@ struct CommandOutput {
     code: Option<i32>,
     /// Standard output, then standard error.
     text: String,
+}
+
+/// The user `admin` at this HTTP port.
+fn administrator_at(port: u16) -> AdminClient {
+    let credentials = STANDARD.encode(format!("admin:{PASSWORD}"));
+    AdminClient::new(port).with(&format!("Authorization: Basic {credentials}"))
 }
 
 impl MigrationServer {
@@ -67,11 +79,7 @@ impl MigrationServer {
     }
 
     fn run(&self, arguments: &str) -> Result<CommandOutput> {
-        let output = self.command(arguments)?.stdin(Stdio::null()).output()?;
-        Ok(CommandOutput {
-            code: output.status.code(),
-            text: String::from_utf8([output.stdout, output.stderr].concat())?,
-        })
+        CommandOutput::of(self.command(arguments)?.stdin(Stdio::null()))
     }
 
     /// Sends a request of a Nacos client, which must succeed. `path` is below `/nacos/`, and has the parameters.
@@ -84,6 +92,14 @@ impl MigrationServer {
 }
 
 impl CommandOutput {
+    fn of(command: &mut Command) -> Result<CommandOutput> {
+        let output = command.output()?;
+        Ok(CommandOutput {
+            code: output.status.code(),
+            text: String::from_utf8([output.stdout, output.stderr].concat())?,
+        })
+    }
+
     /// Fails unless the command has ended with `code`, and has printed all these texts.
     fn expect(&self, code: i32, texts: &[&str]) -> Result<()> {
         let CommandOutput { code: found, text } = self;

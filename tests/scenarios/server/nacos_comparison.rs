@@ -90,12 +90,8 @@ fn orana_responds_as_a_running_nacos() -> Result<()> {
     let table = RouteTable::load()?;
     let mut comparison = Comparison::default();
     let mut missing_judges = BTreeSet::from([Judge::Nacos2, Judge::Nacos3]);
-    for jar in NacosJar::all()? {
-        let judge = if jar.version.starts_with("2.") {
-            Judge::Nacos2
-        } else {
-            Judge::Nacos3
-        };
+    for jar in NacosJar::all()?.into_iter().filter(|jar| jar.major() > 1) {
+        let judge = if jar.major() == 2 { Judge::Nacos2 } else { Judge::Nacos3 };
         missing_judges.remove(&judge);
         for setup in judge.setups() {
             run_scenario(&format!("running-{setup}"), 1, |scenario| {

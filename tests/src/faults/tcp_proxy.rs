@@ -26,6 +26,8 @@ pub struct TcpProxy {
 /// Whether the proxy forwards data, and both ends of all its connections.
 #[derive(Debug)]
 struct CableState {
+    /// The servers for new connections.
+    ports: Vec<u16>,
     connected: bool,
     ended: bool,
     /// In each direction.
@@ -44,6 +46,7 @@ impl TcpProxy {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
         let address = listener.local_addr()?;
         let state = Arc::new(Mutex::new(CableState {
+            ports,
             connected: true,
             ended: false,
             delay: Duration::ZERO,
@@ -52,7 +55,7 @@ impl TcpProxy {
         let shared = Arc::clone(&state);
         let listens = thread::Builder::new()
             .name(format!("proxy {}", address.port()))
-            .spawn(move || accept(&listener, &ports, &shared))?;
+            .spawn(move || accept(&listener, &shared))?;
         Ok(TcpProxy {
             address,
             state,
@@ -81,6 +84,11 @@ impl TcpProxy {
         state.connected = true;
     }
 
+    /// New connections go to the server on `port`. Open ones stay.
+    pub fn point_at(&self, port: u16) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).ports = vec![port];
+    }
+
     /// All later data takes this time in each direction.
     pub fn set_delay(&self, delay: Duration) {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).delay = delay;
@@ -99,7 +107,7 @@ impl Drop for TcpProxy {
     }
 }
 
-fn accept(listener: &TcpListener, ports: &[u16], shared: &Arc<Mutex<CableState>>) {
+fn accept(listener: &TcpListener, shared: &Arc<Mutex<CableState>>) {
     for client in listener.incoming().map_while(Result::ok) {
         let mut state = shared.lock().unwrap_or_else(PoisonError::into_inner);
         if state.ended {
@@ -107,7 +115,7 @@ fn accept(listener: &TcpListener, ports: &[u16], shared: &Arc<Mutex<CableState>>
         }
         // If the server is down, the client sees the end of its connection, as without a proxy.
         if state.connected
-            && let Ok(pair) = join(client, ports, shared)
+            && let Ok(pair) = join(client, &state.ports, shared)
         {
             state.connections.push(pair);
         }

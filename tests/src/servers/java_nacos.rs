@@ -33,12 +33,17 @@ pub struct NacosJar {
     pub version: String,
 }
 
-/// A running server whose administrator has the usual password. Dropping it kills it.
+/// A running server. Dropping it kills it.
 #[derive(Debug)]
 pub struct JavaNacos {
     /// The HTTP port on 127.0.0.1.
     pub port: u16,
     _process: ChildProcess,
+}
+
+/// The key with which each server signs its tokens.
+pub fn token_key() -> String {
+    STANDARD.encode([7; 32])
 }
 
 impl NacosJar {
@@ -69,6 +74,17 @@ impl NacosJar {
         })
     }
 
+    /// The first number of the version.
+    pub fn major(&self) -> u32 {
+        let first = self.version.split('.').next();
+        first.and_then(|number| number.parse().ok()).unwrap_or_default()
+    }
+
+    /// The password of the administrator. In Nacos 1, that user exists from the start.
+    pub fn password(&self) -> &'static str {
+        if self.major() == 1 { ADMINISTRATOR } else { PASSWORD }
+    }
+
     /// Starts a server without data, and waits until it has its administrator.
     ///
     /// # Errors
@@ -94,27 +110,25 @@ impl NacosJar {
             ("nacos.core.auth.console.enabled", has_auth.to_string()),
             // Otherwise a new user can log in only after 15 seconds.
             ("nacos.core.auth.caching.enabled", "false".to_owned()),
+            ("nacos.core.auth.default.token.secret.key", token_key()),
             ("nacos.core.auth.server.identity.key", "identity".to_owned()),
             ("nacos.core.auth.server.identity.value", "test".to_owned()),
-            (
-                "nacos.core.auth.plugin.nacos.token.secret.key",
-                STANDARD.encode([7; 32]),
-            ),
+            ("nacos.core.auth.plugin.nacos.token.secret.key", token_key()),
         ] {
             command.arg(format!("--{key}={value}"));
         }
         command.current_dir(&home).stdin(Stdio::null());
         let process = ChildProcess::start(command.stdout(log.open()?).stderr(log.open()?), "nacos")?;
-        let path = if self.version.starts_with("2.") {
-            "/nacos/v1/auth/users/admin"
-        } else {
-            "/nacos/v3/auth/user/admin"
-        };
         eventually(START_TIMEOUT, || {
             ensure!(
                 log.text_from(0).contains("started successfully"),
                 "Nacos has not started"
             );
+            let path = match self.major() {
+                1 => return Ok(()),
+                2 => "/nacos/v1/auth/users/admin",
+                _ => "/nacos/v3/auth/user/admin",
+            };
             let (status, body) = http::request(port, "POST", path, http::FORM, &format!("password={PASSWORD}"))?;
             ensure!(status == 200, "cannot create the administrator: {status} {body}");
             Ok(())

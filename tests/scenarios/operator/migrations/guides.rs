@@ -59,8 +59,8 @@ fn region_rule(region: &str) -> String {
 }
 
 #[tier(interop)]
-fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_move_back() {
-    run_scenario("migrate-from-nacos", 5, |scenario| {
+fn dubbo_applications_on_r_nacos_and_on_orana_call_each_other_and_follow_one_rule() {
+    run_scenario("migrate-from-nacos", 4, |scenario| {
         let page = ManualPage::read("docs/guides/migrate-from-nacos.md")?;
         let nacos = NacosServer::start_with_login(scenario, "nacos", PASSWORD)?;
         let orana = MigrationServer::start_with_administrator(scenario, &[])?;
@@ -84,38 +84,41 @@ fn dubbo_calls_go_on_while_applications_move_from_nacos_a_rule_changes_and_they_
         let mut staying = on_nacos.start_consumer("staying")?.ready()?;
         staying.take_totals()?;
 
-        shell.run_all(&page.section("Create users")?)?;
-        let import = run_until_following(scenario, &mut shell, &page.section("Copy the data")?)?;
+        // r-nacos does not list its users.
+        let user = serde_json::json!({"name": "shop", "password": SHOP_PASSWORD, "role": "client"});
+        super::administrator_at(orana.server.admin().port()).expect(201, "POST /v1/users", user)?;
+        shell.run_all(&page.section("Check and mirror")?)?;
         let far = on_orana.clone().argument("region=far").start_provider("far")?.ready()?;
         let mut moved = on_orana.start_consumer("moved")?.ready()?;
         moved.wait_answered_by(&[near.port])?;
-        let text = percent::encode(&region_rule("far")).into_owned();
-        orana.nacos(
-            "POST",
-            &format!("v1/cs/configs?group=dubbo&dataId={rule}&content={text}"),
-        )?;
-        moved.wait_answered_by(&[far.port])?;
-        stop(import)?;
 
-        let far_again = on_nacos
-            .clone()
-            .argument("region=far")
-            .start_provider("far-again")?
-            .ready()?;
-        staying.wait_answered_by(&[near.port])?;
-        // The exported rule allows only the new provider, which r-nacos pushes up to a second after it registers.
+        shell.run_all(&page.section("Mirror both ways")?)?;
         orana_tests::scenario::eventually(CHANGE_TIMEOUT, || {
             let has_both = staying.peer.log().text_from(0).contains("Invokers Size : 2");
-            ensure!(has_both, "the consumer does not know the new provider");
+            ensure!(has_both, "the consumer on Nacos does not know the provider on Orana");
             Ok(())
         })?;
-        shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos-rollback.md")?)?;
-        staying.wait_answered_by(&[far_again.port])?;
+        let publish = |text: &str| {
+            let content = percent::encode(text);
+            orana.nacos(
+                "POST",
+                &format!("v1/cs/configs?group=dubbo&dataId={rule}&content={content}"),
+            )
+        };
+        publish(&region_rule("far"))?;
         for consumer in [&mut staying, &mut moved] {
-            let calls = consumer.ensure_no_failures()?;
-            eprintln!("{}: {calls}", consumer.peer.name());
+            consumer.wait_answered_by(&[far.port])?;
+            consumer.ensure_no_failures()?;
         }
-        Ok(())
+
+        drop((staying, near));
+        shell.run_all(&page.section("Finish")?)?;
+        let later = region_rule("far,farther");
+        publish(&later)?;
+        ensure!(nacos.text("dubbo", &rule)? == Some(region_rule("far")));
+        shell.run_all(&ManualPage::read("docs/guides/migrate-from-nacos-rollback.md")?)?;
+        ensure!(nacos.text("dubbo", &rule)? == Some(later));
+        moved.ensure_no_failures().map(drop)
     });
 }
 

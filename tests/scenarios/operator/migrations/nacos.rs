@@ -1,31 +1,27 @@
 //! Moves between Orana and Nacos in both directions, with both versions of the API. A second Orana plays Nacos.
 
-use std::sync::atomic::Ordering;
-
 use anyhow::{Result, ensure};
-use orana_tests::host::process::LogFile;
-use orana_tests::scenario::eventually;
-use orana_tests::{InteropProcess, TreeClient, run_scenario, tier};
+use orana_tests::{TreeClient, run_scenario, tier};
 use serde_json::Value;
 
+use super::MigrationServer;
 use super::nacos3_gateway::{ACCOUNT, CIPHERTEXT, ILLEGAL_NAME, Nacos3Gateway, RENAMED};
-use super::{CHANGE_TIMEOUT, MigrationServer};
 
-const RULE: &str = "group=dubbo&dataId=a.B___C::.tag-router";
-const MAPPING: &str = "group=mapping&dataId=a.B";
-const SETTINGS: &str = "tenant=dev&group=SHOP&dataId=shop.yaml";
+pub(super) const RULE: &str = "group=dubbo&dataId=a.B___C::.tag-router";
+pub(super) const MAPPING: &str = "group=mapping&dataId=a.B";
+pub(super) const SETTINGS: &str = "tenant=dev&group=SHOP&dataId=shop.yaml";
 const SECRET: &str = "group=SHOP&dataId=cipher-aes-db";
-const DATABASE: &str = "namespaceId=dev&groupName=SHOP&serviceName=database";
+pub(super) const DATABASE: &str = "namespaceId=dev&groupName=SHOP&serviceName=database";
 /// More than one page.
 const NUMBERED: usize = 120;
 
 impl MigrationServer {
-    fn publish(&self, name: &str, text: &str) -> Result<()> {
+    pub(super) fn publish(&self, name: &str, text: &str) -> Result<()> {
         self.nacos("POST", &format!("v1/cs/configs?{name}&content={text}"))
             .map(drop)
     }
 
-    fn text(&self, name: &str) -> Result<String> {
+    pub(super) fn text(&self, name: &str) -> Result<String> {
         self.nacos("GET", &format!("v1/cs/configs?{name}"))
     }
 
@@ -35,13 +31,13 @@ impl MigrationServer {
         Ok(fields.iter().map(|field| details[*field].clone()).collect())
     }
 
-    fn instances(&self, service: &str) -> Result<Value> {
+    pub(super) fn instances(&self, service: &str) -> Result<Value> {
         let list = self.nacos("GET", &format!("v3/admin/ns/instance/list?{service}"))?;
         Ok(serde_json::from_str::<Value>(&list)?["data"].take())
     }
 
     /// A namespace, 124 configurations and a persistent instance.
-    fn fill(&self) -> Result<()> {
+    pub(super) fn fill(&self) -> Result<()> {
         self.nacos(
             "POST",
             "v1/console/namespaces?customNamespaceId=dev&namespaceName=Development",
@@ -61,7 +57,7 @@ impl MigrationServer {
     }
 
     /// Fails unless both servers have what [`MigrationServer::fill`] writes. `more` are further fields to compare.
-    fn ensure_equal(&self, other: &MigrationServer, more: &[&str]) -> Result<()> {
+    pub(super) fn ensure_equal(&self, other: &MigrationServer, more: &[&str]) -> Result<()> {
         let fields = ["content", "type", "appName", "desc", "configTags", "encryptedDataKey"];
         let fields = [&fields[..], more].concat();
         for name in [SETTINGS, RULE, MAPPING, SECRET, "group=MANY&dataId=119"] {
@@ -128,36 +124,6 @@ fn a_config_with_a_name_that_orana_rejects_is_reported_and_the_rest_is_copied() 
             &[&format!("cannot copy `/public/SHOP/{ILLEGAL_NAME}`"), ": 126 created"],
         )?;
         nacos.ensure_equal(&orana, &[])
-    });
-}
-
-#[tier(basic)]
-fn an_import_keeps_following_after_server_errors_and_reports_each_problem_once() {
-    run_scenario("import-nacos-errors", 0, |scenario| {
-        let nacos = MigrationServer::start(scenario, &[])?;
-        let gateway = Nacos3Gateway::start(nacos.nacos_port)?;
-        let orana = MigrationServer::start(scenario, &[])?;
-        let command = orana.command(&format!("import --follow --from nacos://{ACCOUNT}@{}", gateway.address))?;
-        let mut import = InteropProcess::start(command, "import", LogFile::new(scenario.dir().join("import.log")))?;
-        import.wait_for("imported", CHANGE_TIMEOUT)?;
-        let count_in_log = |text: &str| import.log().text_from(0).matches(text).count();
-        let wait_for_note = |text: &str| {
-            eventually(CHANGE_TIMEOUT, || {
-                ensure!(count_in_log(text) > 0, "the import has not printed `{text}`");
-                Ok(())
-            })
-        };
-
-        nacos.publish(&format!("group=SHOP&dataId={RENAMED}"), "text")?;
-        wait_for_note(ILLEGAL_NAME)?;
-        gateway.is_failing.store(true, Ordering::SeqCst);
-        wait_for_note("connecting again")?;
-        nacos.publish(MAPPING, "later")?;
-        gateway.is_failing.store(false, Ordering::SeqCst);
-
-        eventually(CHANGE_TIMEOUT, || orana.text(MAPPING))?;
-        ensure!(count_in_log("dataId' is illegal") == 1 && count_in_log("so far") == 0);
-        Ok(())
     });
 }
 

@@ -25,7 +25,7 @@ import org.springframework.web.client.RestTemplate;
  * <pre>
  *   provider|consumer registry=nacos|eureka|zookeeper://HOST:PORT name=APPLICATION [host=ADDRESS]
  *   provider: port=PORT
- *   consumer: [rate=CALLS_PER_SECOND] [service=APPLICATION] [trace=on]
+ *   consumer: [rate=CALLS_PER_SECOND] [service=APPLICATION] [trace=on] [port=PORT, to be a provider as well]
  * </pre>
  */
 @SpringBootApplication
@@ -63,7 +63,7 @@ public class SpringCalls {
             String[] pair = words[i].split("=", 2);
             arguments.put(pair[0], pair[1]);
         }
-        properties(isProvider, arguments).forEach(System::setProperty);
+        properties(arguments).forEach(System::setProperty);
         ApplicationContext context = SpringApplication.run(SpringCalls.class);
 
         String service = arguments.getOrDefault("service", "shop");
@@ -84,7 +84,7 @@ public class SpringCalls {
         }
     }
 
-    private static Map<String, String> properties(boolean isProvider, Map<String, String> arguments) {
+    private static Map<String, String> properties(Map<String, String> arguments) {
         URI registry = URI.create(arguments.get("registry"));
         String host = arguments.getOrDefault("host", "127.0.0.1");
         boolean isNacos = registry.getScheme().equals("nacos");
@@ -102,7 +102,7 @@ public class SpringCalls {
         properties.put("spring.cloud.zookeeper.enabled", String.valueOf(!isNacos && !isEureka));
         properties.put("spring.cloud.zookeeper.connect-string", registry.getAuthority());
         properties.put("spring.cloud.zookeeper.discovery.instance-host", host);
-        if (isProvider) {
+        if (arguments.containsKey("port")) {
             properties.put("server.address", host);
             properties.put("server.port", arguments.get("port"));
         } else {
