@@ -99,11 +99,12 @@ pub(crate) async fn find_betas(link: &Link, ids: Vec<ConfigId>) -> Result<Vec<Co
     Ok(found.into_iter().flatten().collect())
 }
 
+/// `view` has the configs that a mirror would replace. It is `None` while one runs, because its copies lag behind.
 pub(crate) async fn check(
     link: &Link,
     source: &NacosSource,
     access: &AccessControl,
-    view: &View,
+    view: Option<&View>,
 ) -> Result<MigrationCheck, MirrorError> {
     let mut check = MigrationCheck {
         version: link.state.version.clone(),
@@ -138,7 +139,7 @@ pub(crate) async fn check(
     Ok(check)
 }
 
-async fn check_configs(link: &Link, view: &View, check: &mut MigrationCheck) -> Result<(), NacosError> {
+async fn check_configs(link: &Link, view: Option<&View>, check: &mut MigrationCheck) -> Result<(), NacosError> {
     let mut ids = Vec::new();
     for namespace in &check.namespaces {
         if link.api.has_mcp_servers(namespace).await? {
@@ -150,8 +151,7 @@ async fn check_configs(link: &Link, view: &View, check: &mut MigrationCheck) -> 
             match config {
                 Ok((id, md5)) => {
                     let local = view
-                        .config(&id)
-                        .ok()
+                        .and_then(|view| view.config(&id).ok())
                         .and_then(|config| Some(content_md5(&config.version()?.content)));
                     if local.zip(md5).is_some_and(|(local, remote)| local != remote) && !id.is_generated() {
                         check.warnings.push(format!(

@@ -87,9 +87,14 @@ impl Migration {
             check_source(&link, &source).await.map_err(unusable)?;
         }
         let view = self.kernel.view(caller).await?;
-        Box::pin(check(&link, &source, &self.access, &view))
-            .await
-            .map_err(unusable)
+        Box::pin(check(
+            &link,
+            &source,
+            &self.access,
+            (!self.is_mirroring()).then_some(&view),
+        ))
+        .await
+        .map_err(unusable)
     }
 
     async fn start_migration(self: &Arc<Self>, caller: &Caller, request: StartMigration) -> ApiResult<MigrationCheck> {
@@ -97,9 +102,14 @@ impl Migration {
         let link = Box::pin(self.open_link(&source)).await.map_err(unusable)?;
         let key = check_source(&link, &source).await.map_err(unusable)?;
         let view = self.kernel.view(caller).await?;
-        let found = Box::pin(check(&link, &source, &self.access, &view))
-            .await
-            .map_err(unusable)?;
+        let found = Box::pin(check(
+            &link,
+            &source,
+            &self.access,
+            (!self.is_mirroring()).then_some(&view),
+        ))
+        .await
+        .map_err(unusable)?;
         let source = NacosSource {
             token_key: None,
             ..source
