@@ -13,7 +13,7 @@ use crate::search::{Report, in_parallel};
 
 /// Each bug with a seed that catches it. If a change to the server makes the seed miss, the check searches for another
 /// one and prints it; put that one here to keep the check fast.
-const PLANTED_BUGS: [(Bug, u64); 26] = [
+const PLANTED_BUGS: [(Bug, u64); 25] = [
     (Bug::BlindMerge, 710_017),
     (Bug::LingeringConnection, 3_695_612),
     (Bug::MistakenReconnect, 11_937),
@@ -22,7 +22,6 @@ const PLANTED_BUGS: [(Bug, u64); 26] = [
     (Bug::HastyDrain, 49),
     (Bug::LostPush, 0),
     (Bug::IgnoredTimeSetback, 1_798_850_154_792),
-    (Bug::WithheldEmptyRepeat, 1_798_998_749_234),
     (Bug::AbandonedRegistration, 421_472),
     (Bug::StaleSiteCopy, 49),
     (Bug::UnwrittenConfig, 1906),
@@ -98,11 +97,6 @@ fn can_expose(seed: u64, bug: Bug) -> bool {
         Bug::IgnoredTimeSetback => {
             plan.sites == [(SiteId::East, 1)]
                 && plan.faults == [Fault::ClockJump]
-                && plan.second_fault == Some(Fault::Crash)
-                && plan.protocols.contains(&Protocol::NacosGrpc)
-        }
-        Bug::WithheldEmptyRepeat => {
-            plan.faults == [Fault::ClockSkew]
                 && plan.second_fault == Some(Fault::Crash)
                 && plan.protocols.contains(&Protocol::NacosGrpc)
         }

@@ -315,6 +315,11 @@ impl MemberHandle {
         self.local.replica.time_setbacks.subscribe()
     }
 
+    /// Sends that signal without a correction, for the tests of its receivers.
+    pub fn signal_time_setback(&self) {
+        self.local.replica.time_setbacks.send_replace(());
+    }
+
     /// How much longer this member's clients may be reconnecting or between polls, during which no member knows their
     /// subscriptions. `poll_interval` is the longest interval of a polling client.
     pub fn missing_clients_for(&self, poll_interval: Duration) -> Duration {

@@ -46,8 +46,6 @@ pub enum Bug {
     LostPush,
     /// Nacos subscribers do not get their lists again after the time is corrected backward.
     IgnoredTimeSetback,
-    /// After the time is corrected backward, an empty list waits as it does for a new subscriber.
-    WithheldEmptyRepeat,
     /// A site link ignores the removals of the other site.
     StaleSiteCopy,
     /// A Nacos config write is acknowledged although it has failed.

@@ -57,9 +57,7 @@ impl TopicPublisher {
                 Ok(()) = time_setbacks.changed(), if !has_bug(Bug::IgnoredTimeSetback) => {
                     self.topic.reset_subscribers();
                     // Even an empty list cannot wait, or the client would skip the list with the first provider.
-                    if !has_bug(Bug::WithheldEmptyRepeat) {
-                        self.empty_list_from = Instant::now();
-                    }
+                    self.empty_list_from = Instant::now();
                     false
                 }
                 () = self.changes.changed() => true,

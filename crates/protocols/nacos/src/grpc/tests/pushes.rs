@@ -160,6 +160,24 @@ async fn an_empty_list_is_pushed_to_a_new_subscriber_only_after_a_delay() {
     assert!(started.elapsed() >= super::super::topic_publisher::EMPTY_LIST_DELAY);
 }
 
+#[tokio::test]
+async fn an_empty_list_is_repeated_at_once_after_the_time_was_set_back() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let adapter = adapter(dir.path()).await;
+    let mut subscriber = TestClient::connect(&adapter, 2).await;
+    let subscribe = SubscribeServiceRequest::new(service(), true, String::new());
+    let started = tokio::time::Instant::now();
+    subscriber.call(subscribe).await.expect("subscribed");
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_millis(100)).await;
+
+    adapter.catalog.member().signal_time_setback();
+    let pushed = subscriber.push().await;
+
+    assert!(matches!(pushed, ServerPush::Service(list) if ports(&list).is_empty()));
+    assert!(started.elapsed() < super::super::topic_publisher::EMPTY_LIST_DELAY);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_and_pushes_of_a_large_service_have_each_write_that_was_acknowledged_before() {
     const LARGE: u16 = 600;
