@@ -79,7 +79,7 @@ struct ComparisonQuery;
 #[derive(Serialize, Deserialize)]
 struct ConnectionsQuery;
 
-/// Asks a member to send its share away, if `count` of the `of` connections of the cluster are to leave.
+/// Asks a member to reset its share of connections, if `count` of the `of` connections of the cluster are to leave.
 #[derive(Serialize, Deserialize)]
 struct ReconnectQuery {
     count: usize,

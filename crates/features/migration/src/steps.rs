@@ -27,7 +27,7 @@ use crate::{ConnectionsQuery, ReconnectQuery};
 const BATCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// Outlasts a batch, also with an election in it.
 const HOLD_TIME: Duration = Duration::from_secs(120);
-/// Orana keeps the instances of a client that it has sent away for 40 seconds.
+/// Orana keeps the instances of a client for 40 seconds after it has reset its connection.
 const DEPARTURE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A new leader reads all of Nacos first.
 const FIRST_READ_TIMEOUT: Duration = Duration::from_secs(300);
@@ -360,7 +360,7 @@ impl Leader {
         Ok(instances)
     }
 
-    /// Orana keeps the instances of a client that it sends away, so this direction needs no holds.
+    /// Orana keeps the instances of a client whose connection it resets, so this direction needs no holds.
     async fn roll_back(&self, force: bool) -> Result<(), MirrorError> {
         let returned = self.return_clients().await;
         if !force {
