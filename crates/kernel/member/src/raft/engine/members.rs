@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use openraft::ChangeMembers;
 use openraft::async_runtime::Instant as _;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::raft::AppendEntriesRequest;
+use openraft::{ChangeMembers, RaftMetrics, ServerState};
 use orana_state::EnsembleMember;
 
 use super::{MAX_QUORUM_SILENCE, RaftEngine, start_error};
@@ -16,6 +17,9 @@ use crate::peer::{CallError, MemberId};
 use crate::raft::new_cluster::FIRST_LEADER;
 use crate::raft::state_machine::ensemble;
 use crate::raft::{LogId, RaftEntry, TypeConfig, Vote};
+
+/// How long a change waits for a new leader to commit its first entry.
+const FIRST_COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl RaftEngine {
     /// Whether this member belongs to a cluster.
@@ -132,6 +136,7 @@ impl RaftEngine {
     /// # Errors
     /// The reason for which the change was not made.
     pub(crate) async fn add_learner(&self, member: MemberId, addresses: MemberAddresses) -> Result<(), ChangeError> {
+        self.wait_for_first_commit().await;
         let added = self.raft().add_learner(member.0, addresses, false).await;
         added.map(drop).map_err(|error| change_error(&error))
     }
@@ -199,14 +204,30 @@ impl RaftEngine {
         change: ChangeMembers<u64, MemberAddresses>,
         keeps_removed: bool,
     ) -> Result<(), ChangeError> {
+        self.wait_for_first_commit().await;
         let changed = self.raft().change_membership(change, keeps_removed).await;
         changed.map(drop).map_err(|error| change_error(&error))
+    }
+
+    /// The engine rejects a change until this leader has committed an entry of its own. That takes a flush, so it can come well
+    /// after a quorum has answered the first heartbeat.
+    async fn wait_for_first_commit(&self) {
+        let is_over = |metrics: &RaftMetrics<TypeConfig>| {
+            let committed_by = metrics.cluster_committed.map(|id| id.leader_id);
+            metrics.state != ServerState::Leader || committed_by == Some(metrics.vote.leader_id)
+        };
+        // After a timeout, the engine's rejection says why.
+        let wait = self.raft().wait(Some(FIRST_COMMIT_TIMEOUT));
+        let _ = wait.metrics(is_over, "the first commit of this leader").await;
     }
 }
 
 fn change_error(error: &RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> ChangeError {
     match error.api_error() {
         Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))) => ChangeError::InProgress,
+        Some(ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_))) => {
+            ChangeError::NoQuorum
+        }
         Some(ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_)) => {
             ChangeError::LeaderChanged
         }
