@@ -71,6 +71,7 @@ pub(crate) struct Leader {
     pub(crate) caller: Caller,
     pub(crate) configs: Arc<ConfigMirror>,
     pub(crate) observed: Arc<Mutex<Observed>>,
+    pub(crate) started_at: Instant,
 }
 
 impl fmt::Display for Subject {
@@ -171,6 +172,7 @@ impl Migration {
                     caller: caller.clone(),
                     configs: configs.clone(),
                     observed: Arc::default(),
+                    started_at: Instant::now(),
                 };
                 *self.observed.lock() = Some(leader.observed.clone());
                 let deposed = async {

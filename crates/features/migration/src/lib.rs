@@ -2,9 +2,9 @@
 //!
 //! ```text
 //!  operator ─▶ requests.rs ─▶ check.rs, record.rs
-//!  leader   ─▶ leader.rs ─┬─▶ services.rs ─▶ copies.rs ─┐
-//!                         ├─▶ configs.rs, users.rs ─────┼─▶ link.rs ─▶ nacos_api/ ─▶ Nacos
-//!                         └─▶ steps.rs ─────────────────┘
+//!  leader   ─▶ leader.rs ─┬─▶ services.rs ─▶ copies.rs, overrides.rs ─┐
+//!                         ├─▶ configs.rs, users.rs ───────────────────┼─▶ link.rs ─▶ nacos_api/ ─▶ Nacos
+//!                         └─▶ steps.rs ───────────────────────────────┘
 //! ```
 
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used))]
@@ -16,6 +16,7 @@ mod error;
 mod leader;
 mod link;
 pub mod nacos_api;
+mod overrides;
 mod recent_writes;
 mod record;
 mod requests;

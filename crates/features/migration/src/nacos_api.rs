@@ -89,6 +89,11 @@ impl NacosError {
         matches!(self, NacosError::Request(error) | NacosError::Orana(error) if error.status().is_none())
     }
 
+    /// Whether the server has no such path, service or cluster. The status depends on the release, but the words do not.
+    fn is_not_found(&self) -> bool {
+        self.mentions("not found")
+    }
+
     /// Whether the server's response contains `text`.
     fn mentions(&self, text: &str) -> bool {
         match self {

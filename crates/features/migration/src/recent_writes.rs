@@ -100,6 +100,9 @@ impl RecentWrites {
 }
 
 #[cfg(test)]
+mod random_moves;
+
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::copies::{address_of, with_mark};

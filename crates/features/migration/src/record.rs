@@ -5,7 +5,9 @@ use orana_api::migration::{AdvanceMigration, MigrationStage, NacosSource};
 use orana_catalog::{FeatureRecord, Records, ServiceId, Upstream};
 use orana_core::{NamespaceId, Revision, Timestamp, percent};
 use orana_kernel::{SystemCaller, record_change};
-use orana_state::{Area, CommandAction, LeaseId, Record, RecordWrite, RejectionReason, State, StoredRecord};
+use orana_state::{
+    Area, CommandAction, CorruptRecord, LeaseId, Record, RecordWrite, RejectionReason, State, StoredRecord,
+};
 use orana_wire::nacos::Instance;
 use serde::{Deserialize, Serialize};
 
@@ -74,7 +76,7 @@ impl MigrationRecord {
         }
     }
 
-    pub(crate) fn read(records: &Records) -> Result<Option<MigrationRecord>, orana_state::CorruptRecord> {
+    pub(crate) fn read(records: &Records) -> Result<Option<MigrationRecord>, CorruptRecord> {
         Ok(records.get(&KEY)?.map(MigrationRecord::of_stored))
     }
 
@@ -139,12 +141,9 @@ pub(crate) async fn write(system: &SystemCaller, writes: Vec<RecordWrite>) -> Re
 
 impl Holds {
     /// The holds that are in effect at `now`.
-    pub(crate) fn read(state: &State, now: Timestamp) -> Holds {
-        let stored = Holds::load(state, &HOLDS_KEY).ok().flatten();
-        stored
-            .map(|stored| stored.value)
-            .filter(|holds| now < holds.until)
-            .unwrap_or_default()
+    pub(crate) fn read(state: &State, now: Timestamp) -> Result<Holds, CorruptRecord> {
+        let holds = Holds::load(state, &HOLDS_KEY)?.map(|stored| stored.value);
+        Ok(holds.filter(|holds| now < holds.until).unwrap_or_default())
     }
 
     /// Changes with each write.
@@ -167,19 +166,22 @@ impl PersistentInstances {
         percent::encode(&service.to_string()).into_owned()
     }
 
-    fn named(state: &State, name: &str) -> Vec<ServiceInstance> {
-        let stored = PersistentInstances::load(state, &[PERSISTENT_DIRECTORY, name]);
-        stored.ok().flatten().map(|stored| stored.value.0).unwrap_or_default()
+    fn named(state: &State, name: &str) -> Result<Vec<ServiceInstance>, CorruptRecord> {
+        let stored = PersistentInstances::load(state, &[PERSISTENT_DIRECTORY, name])?;
+        Ok(stored.map(|stored| stored.value.0).unwrap_or_default())
     }
 
-    pub(crate) fn of(state: &State, service: &ServiceId) -> Vec<Instance> {
-        let stored = PersistentInstances::named(state, &PersistentInstances::name(service));
-        stored.into_iter().map(|one| one.instance).collect()
+    pub(crate) fn of(state: &State, service: &ServiceId) -> Result<Vec<Instance>, CorruptRecord> {
+        let stored = PersistentInstances::named(state, &PersistentInstances::name(service))?;
+        Ok(stored.into_iter().map(|one| one.instance).collect())
     }
 
-    pub(crate) fn all(state: &State) -> Vec<ServiceInstance> {
-        let names = state.record_names(Self::AREA, &[PERSISTENT_DIRECTORY]);
-        names.flat_map(|name| PersistentInstances::named(state, name)).collect()
+    pub(crate) fn all(state: &State) -> Result<Vec<ServiceInstance>, CorruptRecord> {
+        let mut all = Vec::new();
+        for name in state.record_names(Self::AREA, &[PERSISTENT_DIRECTORY]) {
+            all.extend(PersistentInstances::named(state, name)?);
+        }
+        Ok(all)
     }
 
     pub(crate) fn set(service: &ServiceId, instances: Vec<Instance>) -> RecordWrite {

@@ -21,6 +21,7 @@ use crate::error::MirrorError;
 use crate::leader::{Leader, Subject};
 use crate::link::Link;
 use crate::nacos_api::{CONCURRENCY, NacosService, ServiceCounts};
+use crate::overrides::MirroredOverrides;
 use crate::recent_writes::{LIST_DELAY, RecentWrites};
 use crate::record::{self, Holds, MigrationRecord, PersistentInstances};
 
@@ -51,10 +52,7 @@ struct MirroredService {
     review_at: Option<Instant>,
     /// The copies in Orana as they were registered.
     copied: BTreeMap<RegistrationKey, InstanceRecord>,
-    /// The weight and the enabled flag that Nacos last had for each of its instances.
-    overrides: BTreeMap<Address<'static>, (f64, bool)>,
-    /// The addresses whose `overrides` were not applied, because their clients were also registered in Orana.
-    unapplied: BTreeSet<Address<'static>>,
+    overrides: MirroredOverrides,
     written: RecentWrites,
 }
 
@@ -244,7 +242,7 @@ impl Leader {
         let version = self.system.member().read(Holds::version);
         let mut touched = BTreeSet::new();
         if mirror.holds_version != version || (!mirror.holds.is_empty() && mirror.holds_until <= wall_time()) {
-            let holds = self.system.member().read(|state| Holds::read(state, wall_time()));
+            let holds = self.holds()?;
             touched.extend(std::mem::take(&mut mirror.holds).into_keys());
             for held in holds.instances {
                 touched.insert(held.service());
@@ -338,10 +336,21 @@ impl Leader {
             .filter(|address| !sides.marked.contains_key(address))
             .collect();
         let difference = sides.difference(&in_orana);
+        let adjusted = listing.instances_of(id.key()).iter().filter(|one| is_adjusted(one));
+        let adjusted = BTreeSet::from_iter(adjusted.map(|instance| instance.address.clone()));
         if self.may_write() {
-            return_overrides(link, id, service, &sides, &listing).await?;
+            for instance in service.overrides.changes_for_nacos(&sides, &adjusted) {
+                link.pace().await;
+                link.api.update_instance(id, instance, None).await?;
+            }
         }
-        let to_orana = self.copy_to_orana(link, lease, id, service, &sides, &listing).await;
+        let to_orana = async {
+            // Consumers must never see the copy of a disabled instance without its override.
+            self.copy_overrides(id, &mut service.overrides, &sides, &adjusted)
+                .await?;
+            self.copy_to_orana(link, lease, id, service, &sides, &listing).await
+        };
+        let to_orana = to_orana.await;
         let mut to_nacos = Ok(());
         if self.may_write() {
             let mut changes = sides.changes_for_nacos(&link.cluster);
@@ -421,10 +430,6 @@ impl Leader {
         listing: &Listing,
     ) -> Result<(), MirrorError> {
         let catalog = self.system.catalog();
-        let wanted = sides.copies_for_orana();
-        // Consumers must never see the copy of a disabled instance without its override.
-        self.copy_overrides(id, service, &wanted, sides, listing).await?;
-
         let registrations = listing
             .instances_of(id.key())
             .iter()
@@ -436,7 +441,7 @@ impl Leader {
         );
         let mut failure = Ok(());
         let mut copies = BTreeMap::new();
-        for instance in wanted.into_values() {
+        for instance in sides.copies_for_orana().into_values() {
             let neutral = Instance {
                 weight: 1.0,
                 enabled: true,
@@ -489,57 +494,26 @@ impl Leader {
         Ok(copy)
     }
 
-    /// Nacos does not tell an operator's weight from that of the client, so any unusual one becomes an override. When the
-    /// client arrives with the same weight, setting it once more removes that override.
     async fn copy_overrides(
         &self,
         id: &ServiceId,
-        service: &mut MirroredService,
-        wanted: &Instances,
+        overrides: &mut MirroredOverrides,
         sides: &Sides,
-        listing: &Listing,
+        adjusted: &BTreeSet<Address<'static>>,
     ) -> Result<(), MirrorError> {
-        let adjusted = listing
-            .instances_of(id.key())
-            .iter()
-            .filter(|instance| instance.setting.is_some());
-        let adjusted = BTreeSet::from_iter(adjusted.map(|instance| &instance.address));
-        let mut changes = Vec::new();
-        for (address, instance) in wanted.iter().filter(|(address, _)| !sides.own.contains_key(*address)) {
-            let values = (instance.weight, instance.enabled);
-            let has_changed = match service.overrides.get(address) {
-                Some(before) => *before != values || service.unapplied.contains(address),
-                None => values != (1.0, true) || adjusted.contains(address),
-            };
-            changes.extend(has_changed.then(|| (address.clone(), instance.weight, Some(instance.enabled))));
-        }
-        for (address, (weight, _)) in service.overrides.iter().filter(|(_, (weight, _))| *weight != 1.0) {
-            changes.extend(
-                (sides.own.contains_key(address) && !wanted.contains_key(address))
-                    .then(|| (address.clone(), *weight, None)),
-            );
-        }
-        for (address, weight, enabled) in changes {
+        for one in overrides.changes_for_orana(sides, adjusted) {
             let change = SettingChange {
-                weight: Some(weight * NACOS_WEIGHT_UNIT),
-                enabled,
+                weight: Some(one.weight * NACOS_WEIGHT_UNIT),
+                enabled: one.enabled,
                 reason: "mirrored from Nacos".to_owned(),
                 ..SettingChange::default()
             };
             let catalog = self.system.catalog();
             catalog
-                .change_setting(&self.caller, id, &id.instance_key(&address), &change)
+                .change_setting(&self.caller, id, &id.instance_key(&one.address), &change)
                 .await?;
         }
-        let values = wanted
-            .iter()
-            .map(|(address, instance)| (address.clone(), (instance.weight, instance.enabled)));
-        service.overrides = values.collect();
-        service.unapplied = wanted
-            .keys()
-            .filter(|address| sides.own.contains_key(*address))
-            .cloned()
-            .collect();
+        overrides.note_applied(sides);
         Ok(())
     }
 
@@ -566,7 +540,7 @@ impl Leader {
             let catalog = self.system.catalog();
             catalog.change_service_settings(&self.caller, id, set_clusters).await?;
         }
-        let stored = self.system.member().read(|state| PersistentInstances::of(state, id));
+        let stored = self.system.member().read(|state| PersistentInstances::of(state, id))?;
         if instances != stored && (link.is_settled() || instances.len() >= stored.len()) {
             record::write(&self.system, vec![PersistentInstances::set(id, instances)]).await?;
         }
@@ -626,29 +600,6 @@ fn is_over_http(registration: &Registration) -> bool {
     registration.protocol == Some(ClientProtocol::Nacos)
         && registration.client.is_none()
         && registration.lease.is_some()
-}
-
-/// Gives an instance that has just returned to Nacos the weight and the enabled flag that operators have set for it. Nacos
-/// has forgotten them, and an HTTP client returns as soon as its address leads there.
-async fn return_overrides(
-    link: &Link,
-    id: &ServiceId,
-    service: &MirroredService,
-    sides: &Sides,
-    listing: &Listing,
-) -> Result<(), MirrorError> {
-    for instance in listing.instances_of(id.key()) {
-        let address = &instance.address;
-        let has_returned = is_adjusted(instance) && !service.overrides.contains_key(address);
-        if let (Some(own), Some(remote)) = (sides.own.get(address), sides.remote.get(address))
-            && has_returned
-            && (own.instance.weight, own.instance.enabled) != (remote.weight, remote.enabled)
-        {
-            link.pace().await;
-            link.api.update_instance(id, &own.instance, None).await?;
-        }
-    }
-    Ok(())
 }
 
 /// Whether an operator has set the weight of the instance, or has switched it on or off.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::{StreamExt, TryStreamExt};
 use orana_access::NacosTokenKey;
 use orana_api::migration::{AdvanceMigration, MigrationComparison, MigrationStage, MigrationStep};
-use orana_catalog::{ListReader, MirroredConfig, ServiceId, listed};
+use orana_catalog::{CatalogError, ListReader, MirroredConfig, ServiceId, listed};
 use orana_core::Address;
 use orana_member::wall_time;
 use orana_state::{ClientProtocol, CommandAction, RegistrationOwner};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::check::{find_betas, read_services};
 use crate::copies::{Sides, address_of, is_called};
@@ -18,6 +18,7 @@ use crate::error::MirrorError;
 use crate::leader::{Leader, ROUND_INTERVAL};
 use crate::link::Link;
 use crate::nacos_api::{CONCURRENCY, NacosApi, NacosConnection};
+use crate::recent_writes::LIST_DELAY;
 use crate::record::{self, Holds, MigrationRecord, PersistentInstances, ServiceInstance};
 use crate::services::{is_adjusted, is_own, to_nacos};
 use crate::users::ImportedUser;
@@ -86,12 +87,17 @@ async fn reset(link: &Link, batch: &Batch<'_>, redirect: Option<&str>) -> Result
     Ok(resets.try_collect().await?)
 }
 
+async fn resettable_connections(link: &Link) -> Result<Vec<(&NacosApi, NacosConnection)>, MirrorError> {
+    let reason = "this release of Nacos cannot reset connections; HTTP clients follow the address by themselves, and others when they reconnect";
+    link.connections().await?.ok_or_else(|| MirrorError::new(reason))
+}
+
 async fn still_on_nacos<'a>(
     link: &'a Link,
     batch: &Batch<'_>,
 ) -> Result<Vec<(&'a NacosApi, NacosConnection)>, MirrorError> {
     let ids = BTreeSet::from_iter(batch.iter().map(|(_, connection)| &connection.connection_id));
-    let mut connections = link.connections().await?.unwrap_or_default();
+    let mut connections = resettable_connections(link).await?;
     connections.retain(|(_, connection)| ids.contains(&connection.connection_id));
     Ok(connections)
 }
@@ -197,15 +203,14 @@ impl Leader {
         }
     }
 
-    async fn connections_on_orana(&self) -> usize {
-        self.migration
-            .kernel
-            .members()
-            .ask(&ConnectionsQuery)
-            .await
-            .partial()
-            .flatten()
-            .count()
+    /// A member that is down has lost its clients, but a late one has not, so this waits for its answer.
+    async fn connections_on_orana(&self) -> Result<usize, MirrorError> {
+        wait_until(BATCH_TIMEOUT, || async {
+            let answers = self.migration.kernel.members().ask(&ConnectionsQuery).await;
+            answers.check_none_late().map_err(CatalogError::from)?;
+            Ok(answers.partial().flatten().count())
+        })
+        .await
     }
 
     async fn move_clients(&self, request: &AdvanceMigration) -> Result<(), MirrorError> {
@@ -216,18 +221,18 @@ impl Leader {
             None => None,
         };
         self.check_betas(&*self.migration.link()?, request.force).await?;
+        // Until then, Nacos may still list a copy that the previous leader has removed.
+        sleep_until(self.started_at + LIST_DELAY).await;
         // The batch of a previous leader may not have been reset at all.
-        if !self.holds().instances.is_empty() {
-            let _ = wait_until(BATCH_TIMEOUT / 3, || async { self.check_arrivals(&self.holds()) }).await;
+        if !self.holds()?.instances.is_empty() {
+            let _ = wait_until(BATCH_TIMEOUT / 3, || async { self.check_arrivals(&self.holds()?) }).await;
             self.hold(Vec::new()).await?;
         }
         for batch_number in 0.. {
             self.wait_for_agreement(request.force).await?;
             let link = self.migration.link()?;
-            let mut batch = link.connections().await?.ok_or_else(|| {
-                MirrorError::new("this release of Nacos cannot reset connections; HTTP clients follow the address by themselves, and others when they reconnect")
-            })?;
-            let before = self.connections_on_orana().await;
+            let mut batch = resettable_connections(&link).await?;
+            let before = self.connections_on_orana().await?;
             let size = batch_size(batch.len() + before, before, request.percent, batch_number == 0);
             if size == 0 {
                 break;
@@ -250,7 +255,7 @@ impl Leader {
         redirect: Option<&str>,
     ) -> Result<(), MirrorError> {
         self.hold(self.instances_of(link, batch).await?).await?;
-        let holds = &self.holds();
+        let holds = &self.holds()?;
         wait_until(BATCH_TIMEOUT, || async {
             let observed = self.observed.lock();
             let has_copy = |held: &&ServiceInstance| {
@@ -284,7 +289,7 @@ impl Leader {
         }
         wait_until(BATCH_TIMEOUT, || async {
             have_left().await?;
-            let arrived = self.connections_on_orana().await.saturating_sub(before);
+            let arrived = self.connections_on_orana().await?.saturating_sub(before);
             let reason = format!(
                 "only {arrived} of {} clients have arrived; point the address that they use at Orana, on both ports",
                 batch.len()
@@ -311,8 +316,8 @@ impl Leader {
         Ok(())
     }
 
-    fn holds(&self) -> Holds {
-        self.system.member().read(|state| Holds::read(state, wall_time()))
+    pub(crate) fn holds(&self) -> Result<Holds, MirrorError> {
+        Ok(self.system.member().read(|state| Holds::read(state, wall_time()))?)
     }
 
     async fn hold(&self, instances: Vec<ServiceInstance>) -> Result<(), MirrorError> {
@@ -377,9 +382,9 @@ impl Leader {
     async fn return_clients(&self) -> Result<(), MirrorError> {
         self.comparison().await?;
         self.hold(Vec::new()).await?;
-        let total = self.connections_on_orana().await;
+        let total = self.connections_on_orana().await?;
         for batch_number in 0.. {
-            let before = self.connections_on_orana().await;
+            let before = self.connections_on_orana().await?;
             if before == 0 {
                 break;
             }
@@ -399,7 +404,7 @@ impl Leader {
                 // This asks nobody else, and closes the connections that have ignored the reset.
                 let reminder = ReconnectQuery { count: 0, of: before };
                 self.migration.kernel.members().ask(&reminder).await;
-                let left = before.saturating_sub(self.connections_on_orana().await);
+                let left = before.saturating_sub(self.connections_on_orana().await?);
                 let reason = format!(
                     "only {left} of {asked} clients have left; point the address that they use at Nacos, on both ports"
                 );
@@ -461,27 +466,30 @@ impl Leader {
         let link = self.migration.link()?;
         self.check_betas(&link, force).await?;
         // Nacos lists a client that has just left for a moment, and one that sends heartbeats for half a minute.
-        wait_until(DEPARTURE_TIMEOUT, || async {
-            let connections = link.connections().await?.map_or(0, |connections| connections.len());
+        let connections = wait_until(DEPARTURE_TIMEOUT, || async {
+            let connections = link.connections().await?.map(|connections| connections.len());
             if let Some(error) = link.silent_nodes().await.first().filter(|_| !force) {
                 return Err(MirrorError::new(format!(
                     "a node may still have clients: {error}; add `--force` if it is down"
                 )));
             }
-            let instances = self.comparison().await?.instances_on_nacos;
-            let reason = format!(
-                "Nacos still has {connections} connections and {instances} instances; move them, or add `--force`"
-            );
-            require(force || connections + instances == 0, reason)
+            let (known, instances) = (connections.unwrap_or(0), self.comparison().await?.instances_on_nacos);
+            let reason =
+                format!("Nacos still has {known} connections and {instances} instances; move them, or add `--force`");
+            require(force || known + instances == 0, reason).map(|()| connections)
         })
         .await?;
-        self.scan(&link, record).await
+        self.scan(&link, record).await?;
+        // This comes last, so that an operator who has to force the step knows that everything else has passed.
+        let reason = "the sides agree and Nacos has no instances, but this release cannot list the clients that only read; \
+                      make sure that none is left, and add `--force`";
+        require(connections.is_some(), reason)
     }
 
     /// Registers the persistent instances of Nacos for good.
     async fn keep_persistent_copies(&self, record: &MigrationRecord) -> Result<(), MirrorError> {
         let lease = self.lease(record).await?;
-        for one in self.system.member().read(PersistentInstances::all) {
+        for one in self.system.member().read(PersistentInstances::all)? {
             let mut registration = self.translate(&one.service(), one.instance, lease)?;
             (registration.key.protocol, registration.key.client) = (ClientProtocol::Nacos, None);
             registration.owner = RegistrationOwner::Persistent;

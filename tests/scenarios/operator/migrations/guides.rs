@@ -112,6 +112,10 @@ fn dubbo_applications_on_r_nacos_and_on_orana_call_each_other_and_follow_one_rul
         }
 
         drop((staying, near));
+        orana
+            .run("migration finish --yes --user admin")?
+            .expect(1, &["cannot list the clients that only read"])?;
+        shell.replace("finish --yes", "finish --yes --force");
         shell.run_all(&page.section("Finish")?)?;
         let later = region_rule("far,farther");
         publish(&later)?;

@@ -1,8 +1,8 @@
 //! The steps of `orana migration`. A second Orana plays Nacos.
 
-use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::discovery::{PlainServices, ServiceInstance};
 use orana_tests::clients::http;
@@ -13,10 +13,11 @@ use orana_wire::nacos::content_md5;
 use tokio::runtime::Runtime;
 
 use super::nacos::{MAPPING, RULE, SETTINGS};
-use super::nacos3_gateway::Nacos3Gateway;
+use super::nacos3_gateway::{Nacos3Gateway, Traffic};
 use super::{CHANGE_TIMEOUT, MigrationServer, PASSWORD};
 
 const CART: &str = "serviceName=cart";
+const NAMESPACE_LIST: &str = "/nacos/v3/admin/core/namespace/list";
 /// Lets an instance outlast the test without heartbeats.
 pub(super) const LONG_LEASE: &str =
     "metadata=preserved.ip.delete.timeout%3D900000,preserved.heart.beat.timeout%3D900000";
@@ -152,7 +153,8 @@ fn a_rollback_sends_a_client_to_nacos_although_that_rejects_its_token() {
         let orana = MigrationServer::start_with_administrator(scenario, &[])?;
         let migrate = |arguments: &str| orana.run(&format!("migration {arguments} --user admin"));
         let old = nacos.nacos_port;
-        let start = format!("start --from 127.0.0.1:{old} --nacos-user admin --nacos-password {PASSWORD}");
+        // No node listens on port 1.
+        let start = format!("start --from 127.0.0.1:1,127.0.0.1:{old} --nacos-user admin --nacos-password {PASSWORD}");
         migrate(&start)?.expect(0, &[])?;
         migrate("two-way --yes")?.expect(0, &[])?;
         let runtime = Runtime::new()?;
@@ -175,10 +177,11 @@ fn a_rollback_sends_a_client_to_nacos_although_that_rejects_its_token() {
 }
 
 #[tier(basic)]
-fn a_nacos_that_fails_is_not_taken_for_an_empty_one() {
+fn a_failed_read_of_any_path_is_not_taken_for_an_empty_answer() {
     run_scenario("mirror-errors", 0, |scenario| {
         let nacos = MigrationServer::start(scenario, &[])?;
         nacos.change_cart("POST", 1)?;
+        nacos.nacos("PUT", &format!("v1/ns/service?{CART}&protectThreshold=0.25"))?;
         nacos.publish(RULE, "near")?;
         let gateway = Nacos3Gateway::start(nacos.nacos_port)?;
         let orana = MigrationServer::start(scenario, &[])?;
@@ -190,14 +193,39 @@ fn a_nacos_that_fails_is_not_taken_for_an_empty_one() {
             .run(&format!("{start} guess"))?
             .expect(1, &["rejects the username or password"])?;
         orana.run(&format!("{start} secret"))?.expect(0, &[])?;
-        orana.wait_for_carts(&[1])?;
+        let ensure_copied = || {
+            let service = orana.nacos("GET", &format!("v1/ns/service?{CART}"))?;
+            ensure!(service.contains("0.25") && orana.instances(CART)?[0]["port"] == 1 && orana.text(RULE)? == "near");
+            Ok(())
+        };
+        eventually(CHANGE_TIMEOUT, ensure_copied)?;
 
-        gateway.is_failing.store(true, Ordering::SeqCst);
+        let traffic = || gateway.traffic.lock().unwrap();
+        let wait_for_requests = |path: &str, count: usize| {
+            eventually(CHANGE_TIMEOUT, || {
+                ensure!(traffic().requests.get(path) >= Some(&count), "no request for {path}");
+                Ok(())
+            })
+        };
+        traffic().requests.clear();
+        wait_for_requests(NAMESPACE_LIST, 5)?;
+        let polled = std::mem::take(&mut traffic().requests).into_keys();
+        let mut polled = Vec::from_iter(polled.filter(|path| path.contains("/ns/") || path.contains("/cs/")));
+        ensure!(polled.len() >= 4, "{polled:?}");
+        // This failure ends the link, after which nothing is removed for a while.
+        polled.push(NAMESPACE_LIST.to_owned());
+        for path in polled {
+            *traffic() = Traffic {
+                failing_path: Some(path.clone()),
+                ..Traffic::default()
+            };
+            wait_for_requests(&path, 1)?;
+            std::thread::sleep(Duration::from_secs(1));
+            ensure_copied().with_context(|| format!("{path} has failed"))?;
+        }
         orana.wait_for_status("error: ")?;
-        orana.wait_for_carts(&[1])?;
-        ensure!(orana.text(RULE)? == "near");
         nacos.change_cart("POST", 2)?;
-        gateway.is_failing.store(false, Ordering::SeqCst);
+        traffic().failing_path = None;
         orana.wait_for_carts(&[1, 2])
     });
 }

@@ -3,10 +3,11 @@
 //! Nacos 3.0 does differently: it rejects versions 1 and 2, needs a login, names the public namespace, and decrypts
 //! texts for administrators.
 
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use anyhow::{Context, Result};
@@ -25,10 +26,17 @@ const TOKEN: &str = "eyJhbGciOiJIUzI1NiJ9";
 /// It ends when it is dropped.
 pub(super) struct Nacos3Gateway {
     pub(super) address: SocketAddr,
-    /// While this is set, every request gets status 500.
-    pub(super) is_failing: Arc<AtomicBool>,
+    pub(super) traffic: Arc<Mutex<Traffic>>,
     is_stopping: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
+}
+
+#[derive(Default)]
+pub(super) struct Traffic {
+    /// The number of requests for each path.
+    pub(super) requests: BTreeMap<String, usize>,
+    /// Requests for this path get status 500.
+    pub(super) failing_path: Option<String>,
 }
 
 impl Nacos3Gateway {
@@ -38,19 +46,19 @@ impl Nacos3Gateway {
         let address = listener.local_addr()?;
         let is_stopping = Arc::new(AtomicBool::new(false));
         let must_stop = is_stopping.clone();
-        let is_failing = Arc::new(AtomicBool::new(false));
-        let must_fail = is_failing.clone();
+        let traffic = Arc::<Mutex<Traffic>>::default();
+        let shared_traffic = traffic.clone();
         let thread = thread::spawn(move || {
             let streams = listener.incoming().map_while(Result::ok);
             for stream in streams.take_while(|_| !must_stop.load(Ordering::SeqCst)) {
-                if let Err(error) = serve(stream, backend, must_fail.load(Ordering::SeqCst)) {
+                if let Err(error) = serve(stream, backend, &shared_traffic) {
                     eprintln!("the gateway has failed: {error:#}");
                 }
             }
         });
         Ok(Nacos3Gateway {
             address,
-            is_failing,
+            traffic,
             is_stopping,
             thread: Some(thread),
         })
@@ -68,7 +76,7 @@ impl Drop for Nacos3Gateway {
     }
 }
 
-fn serve(stream: TcpStream, backend: u16, must_fail: bool) -> Result<()> {
+fn serve(stream: TcpStream, backend: u16, traffic: &Mutex<Traffic>) -> Result<()> {
     let mut reader = BufReader::new(stream);
     let mut head = Vec::new();
     for line in reader.by_ref().lines() {
@@ -83,6 +91,12 @@ fn serve(stream: TcpStream, backend: u16, must_fail: bool) -> Result<()> {
     let mut words = head.first().context("no request")?.split(' ');
     let method = words.next().context("no method")?;
     let target = words.next().context("no path")?;
+    let path = target.split_once('?').map_or(target, |(path, _)| path);
+    let must_fail = {
+        let mut traffic = traffic.lock().unwrap();
+        *traffic.requests.entry(path.to_owned()).or_default() += 1;
+        traffic.failing_path.as_deref() == Some(path)
+    };
     let (status, response) = if must_fail {
         (500, "server is DOWN now".to_owned())
     } else {

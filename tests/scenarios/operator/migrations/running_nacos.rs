@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -317,8 +317,8 @@ fn find_leader(cluster: &ProtocolCluster) -> Result<usize> {
     anyhow::bail!("no member leads")
 }
 
-/// Returns the HTTP port of a member that still runs.
-fn move_back_and_forth(cluster: &mut ProtocolCluster, balancer: &LoadBalancer) -> Result<u16> {
+/// Returns the HTTP port of a member that still runs, and stores the Nacos port of the one that it kills.
+fn move_back_and_forth(cluster: &mut ProtocolCluster, balancer: &LoadBalancer, killed_port: &AtomicU16) -> Result<u16> {
     let api = cluster.ports[0].http;
     let early = migrate(api, &format!("move 1% --address {}", balancer.address()));
     ensure!(early.is_err_and(|error| error.to_string().contains("point it at Orana first")));
@@ -340,6 +340,7 @@ fn move_back_and_forth(cluster: &mut ProtocolCluster, balancer: &LoadBalancer) -
     thread::scope(|threads| {
         let moving = threads.spawn(|| migrate(api, &format!("move 100% --address {}", balancer.address())));
         eventually(CHANGE_TIMEOUT, || wait_for_share(api, 40..=100))?;
+        killed_port.store(cluster.ports[leader].nacos, Ordering::SeqCst);
         ensure!(
             Command::new("kill")
                 .args(["-9", &process.to_string()])
@@ -398,19 +399,22 @@ fn replace(scenario: &TestScenario, jar: &NacosJar) -> Result<()> {
         })?;
     }
 
-    let is_done = AtomicBool::new(false);
+    let (is_done, killed_port) = (AtomicBool::new(false), AtomicU16::new(0));
     let (moved, gaps, version) = thread::scope(|threads| {
         let watching = threads.spawn(|| {
             let mut gaps = Vec::new();
             while !is_done.load(Ordering::Relaxed) {
                 for server in &servers {
-                    let missing = missing_instances(server, &applications.live).unwrap_or_default();
-                    if let Some(first) = missing.first() {
-                        eprintln!(
-                            "port {} does not list {first} and {} more",
-                            server.port,
-                            missing.len() - 1
-                        );
+                    let gap = match missing_instances(server, &applications.live) {
+                        Ok(missing) => missing
+                            .first()
+                            .map(|first| format!("{first} and {} more", missing.len() - 1)),
+                        // Only the member that was killed may fail to answer.
+                        Err(_) if server.port == killed_port.load(Ordering::SeqCst) => None,
+                        Err(error) => Some(format!("anything: {error:#}")),
+                    };
+                    if let Some(gap) = gap {
+                        eprintln!("port {} does not list {gap}", server.port);
                         gaps.push(server.port);
                     }
                     thread::sleep(Duration::from_millis(150));
@@ -430,8 +434,8 @@ fn replace(scenario: &TestScenario, jar: &NacosJar) -> Result<()> {
             }
             version
         });
-        let moved =
-            move_back_and_forth(&mut cluster, &balancer).and_then(|api| migrate(api, "finish --yes").map(|_| api));
+        let moved = move_back_and_forth(&mut cluster, &balancer, &killed_port)
+            .and_then(|api| migrate(api, "finish --yes").map(|_| api));
         is_done.store(true, Ordering::Relaxed);
         (moved, watching.join().unwrap(), writing.join().unwrap())
     });

@@ -238,9 +238,8 @@ impl NacosApi {
         let query = fields([("namespaceId", namespace), ("serviceName", service)]);
         match self.get::<ServiceDetails>("/nacos/v1/ns/catalog/service", &query).await {
             Ok(found) => Ok(found.clusters.into_iter().map(|cluster| cluster.name).collect()),
-            Err(error) if error.is_unreachable() => Err(error),
-            // The status for an unknown service depends on the version.
-            Err(_) => Ok(Vec::new()),
+            Err(error) if error.is_not_found() => Ok(Vec::new()),
+            Err(error) => Err(error),
         }
     }
 

@@ -118,9 +118,9 @@ impl NacosApi {
         let mut instances = valid(self.served_instances(id).await?);
         let path = self.path("/nacos/v1/ns/catalog/service", "/nacos/v3/admin/ns/service");
         let mut details: Details = match self.get_either(path, &query).await {
-            Err(error) if error.is_unreachable() => return Err(error),
-            // r-nacos has no such path, and the status for an unknown service depends on the release.
-            details => details.unwrap_or_default(),
+            // The service is unknown, or the server is r-nacos, which has no such path.
+            Err(error) if error.is_not_found() => Details::default(),
+            details => details?,
         };
         let clusters = details
             .clusters
@@ -170,7 +170,7 @@ impl NacosApi {
         };
         match rows {
             // The last instance of the cluster has just left.
-            Err(error) if error.mentions("not found") => Ok(Vec::new()),
+            Err(error) if error.is_not_found() => Ok(Vec::new()),
             rows => rows,
         }
     }
