@@ -258,6 +258,51 @@ fn configs_and_persistent_instances_outlive_a_nacos_that_hangs_and_then_is_gone(
 }
 
 #[tier(basic)]
+fn a_drain_is_unverified_while_nacos_has_subscribers() {
+    run_scenario("mirror-drain", 0, |scenario| {
+        let nacos = MigrationServer::start(scenario, &[])?;
+        let orana = MigrationServer::start(scenario, &[])?;
+        orana.mirror(&nacos)?;
+        orana.run("migration two-way --yes")?.expect(0, &[])?;
+        orana.change_cart("POST", 1)?;
+        orana.change_cart("POST", 2)?;
+        nacos.wait_for_carts(&[1, 2])?;
+        let runtime = Runtime::new()?;
+        let registries = [ServiceUrl::parse(&format!("nacos://127.0.0.1:{}", nacos.nacos_port))?];
+        let subscriber = runtime.block_on(async { PlainServices::default().watch(&registries, "cart").await })?;
+
+        let drain = || orana.run("drain 127.0.0.1:1 --force --wait");
+        drain()?.expect(0, &["unverified: consumers on Nacos"])?;
+        nacos.wait_for_carts(&[2])?;
+        drop((subscriber, runtime));
+        eventually(CHANGE_TIMEOUT, || drain()?.expect(0, &["safe"]))
+    });
+}
+
+#[tier(basic)]
+fn a_nacos_with_tls_is_mirrored_with_its_ca() {
+    run_scenario("mirror-tls", 0, |scenario| {
+        let orana = MigrationServer::start(scenario, &[])?;
+        let out = scenario.dir().join("certificates").display().to_string();
+        let create = format!("certificate create --for 127.0.0.1 --out {out}");
+        orana.run(&create)?.expect(0, &[])?;
+        let settings = [("certificates", &*format!("{out}/127.0.0.1")), ("http-tls", "optional")];
+        let nacos = MigrationServer::start(scenario, &settings)?;
+        nacos.change_cart("POST", 1)?;
+
+        let start = format!("migration start --from https://127.0.0.1:{}", nacos.nacos_port);
+        orana.run(&start)?.expect(1, &["certificate"])?;
+        orana
+            .run(&format!("{start} --nacos-ca {out}/127.0.0.1/ca.pem"))?
+            .expect(0, &[])?;
+        orana.run("migration two-way --yes")?.expect(0, &[])?;
+        orana.change_cart("POST", 2)?;
+        orana.wait_for_carts(&[1, 2])?;
+        nacos.wait_for_carts(&[1, 2])
+    });
+}
+
+#[tier(basic)]
 fn a_cluster_refuses_to_mirror_itself() {
     run_scenario("mirror-itself", 0, |scenario| {
         let orana = MigrationServer::start(scenario, &[])?;
