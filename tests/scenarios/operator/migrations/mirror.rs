@@ -177,6 +177,34 @@ fn a_rollback_sends_a_client_to_nacos_although_that_rejects_its_token() {
 }
 
 #[tier(basic)]
+fn a_client_that_loses_its_connection_returns_without_a_login() {
+    run_scenario("nacos-kept-token", 0, |scenario| {
+        let nacos = MigrationServer::start_with_administrator(scenario, &[])?;
+        let (logins, grpc) = (TcpProxy::new(nacos.nacos_port)?, TcpProxy::new(nacos.nacos_port)?);
+        let offset = i32::from(grpc.address().port()) - i32::from(logins.address().port());
+        let registry = format!(
+            "nacos://admin:{PASSWORD}@{}?grpc-port-offset={offset}",
+            logins.address()
+        );
+        let (runtime, registries) = (Runtime::new()?, [ServiceUrl::parse(&registry)?]);
+        let carts = runtime.block_on(async { PlainServices::default().watch(&registries, "cart").await })?;
+
+        logins.cut();
+        grpc.cut();
+        nacos.change_cart("POST", 1)?;
+        grpc.restore();
+
+        eventually(CHANGE_TIMEOUT, || {
+            ensure!(
+                carts.borrow().instances.len() == 1,
+                "the client has not subscribed again"
+            );
+            Ok(())
+        })
+    });
+}
+
+#[tier(basic)]
 fn a_failed_read_of_any_path_is_not_taken_for_an_empty_answer() {
     run_scenario("mirror-errors", 0, |scenario| {
         let nacos = MigrationServer::start(scenario, &[])?;

@@ -34,7 +34,7 @@ pub(super) const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(5);
 #[derive(Clone, Default)]
 pub(crate) struct AccessToken {
     issued: Arc<RwLock<Option<IssuedToken>>>,
-    /// For a token that another server has issued. It is set when this server has accepted the token, or has replaced it.
+    /// For a token from an earlier connection. It is set when this server has accepted the token, or has replaced it.
     confirmation: Option<Arc<OnceCell<()>>>,
 }
 
@@ -45,8 +45,8 @@ struct IssuedToken {
 }
 
 impl AccessToken {
-    /// The token for the next connection of a redirected client. A login costs Nacos a slow hash, and a server that redirects
-    /// many clients at once would bury the next one under them.
+    /// The token for the next connection. A login costs Nacos a slow hash, so clients that reconnect together would overload
+    /// it, lose their connections again, and never recover.
     pub(super) fn carry_over(&self) -> AccessToken {
         let issued = self.issued.read().clone();
         AccessToken {
@@ -61,7 +61,7 @@ impl AccessToken {
         Some(renew_at.saturating_duration_since(Instant::now()))
     }
 
-    /// Whether the server may reject the token only because another one has issued it.
+    /// Whether the server may reject the token only because another one has issued it, or it has restarted.
     pub(super) fn is_unconfirmed(&self) -> bool {
         self.confirmation.as_ref().is_some_and(|cell| !cell.initialized())
     }
@@ -81,9 +81,12 @@ impl AccessToken {
     ) -> Result<(), NacosRequestError> {
         let Some(cell) = &self.confirmation else { return Ok(()) };
         let login = cell.get_or_try_init(|| async { self.login(settings, server).await.map(drop) });
-        // The next connection starts with a login, and reports its failure.
-        let lost = |(SessionError::Rejected(why) | SessionError::Unreachable(why))| NacosRequestError::Lost(why);
-        login.await.map(drop).map_err(lost)
+        if let Err(SessionError::Rejected(why) | SessionError::Unreachable(why)) = login.await {
+            // The next connection starts with a login, and reports its failure.
+            self.issued.write().take();
+            return Err(NacosRequestError::Lost(why));
+        }
+        Ok(())
     }
 
     /// The headers for a gRPC request.

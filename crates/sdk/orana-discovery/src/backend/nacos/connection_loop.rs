@@ -36,8 +36,8 @@ struct NacosProtocol<H> {
     history: DataHistory,
     /// The index of the server to try first.
     server_index: usize,
-    /// Of a session that has ended with a redirection, for the first attempt to connect.
-    carried_token: AccessToken,
+    /// Of the latest session.
+    token: AccessToken,
 }
 
 /// Starts to connect. `handler` processes the requests of each session. Must be called in a tokio runtime.
@@ -49,7 +49,7 @@ pub(crate) fn start<H: NacosSessionHandler>(
         settings: Arc::clone(settings),
         handler,
         epoch: 0,
-        carried_token: AccessToken::default(),
+        token: AccessToken::default(),
         history: DataHistory::default(),
         // A random first server distributes the clients.
         server_index: fastrand::usize(..settings.servers.len().max(1)),
@@ -70,8 +70,7 @@ impl<H: NacosSessionHandler> SessionProtocol for NacosProtocol<H> {
     }
 
     async fn connect(&mut self) -> Result<NacosConnection, SessionError> {
-        let token = std::mem::take(&mut self.carried_token);
-        connect_any::<H>(&self.settings, &mut self.server_index, token).await
+        connect_any::<H>(&self.settings, &mut self.server_index, &self.token).await
     }
 
     async fn serve(
@@ -87,14 +86,11 @@ impl<H: NacosSessionHandler> SessionProtocol for NacosProtocol<H> {
         let (registry, server) = (&*self.settings.address, &connection.client.server);
         tracing::info!(registry, %server, epoch = self.epoch, "session started");
         publisher.set_connected(connection.client.clone(), self.epoch);
-        let token = connection.client.token.clone();
+        self.token = connection.client.token.clone();
         let end = tokio::select! {
             end = self.handler.serve(connection, requests) => end,
             () = closing.wait() => NacosSessionEnd::Closed,
         };
-        if matches!(end, NacosSessionEnd::Redirected(_)) {
-            self.carried_token = token.carry_over();
-        }
         self.server_index = next_server(&self.settings, self.server_index, &end);
         SessionError::Unreachable(end.to_string())
     }
@@ -105,7 +101,7 @@ impl<H: NacosSessionHandler> SessionProtocol for NacosProtocol<H> {
 async fn connect_any<S: NacosSessionHandler>(
     settings: &Arc<NacosSettings>,
     turn: &mut usize,
-    mut token: AccessToken,
+    token: &AccessToken,
 ) -> Result<NacosConnection, SessionError> {
     let count = settings.servers.len();
     let mut reasons = Vec::new();
@@ -115,7 +111,7 @@ async fn connect_any<S: NacosSessionHandler>(
         let Some(server) = settings.servers.get(index) else {
             continue;
         };
-        match NacosConnection::open(settings, S::PURPOSE, server, std::mem::take(&mut token)).await {
+        match NacosConnection::open(settings, S::PURPOSE, server, token.carry_over()).await {
             Ok(connection) => {
                 *turn = index;
                 return Ok(connection);
