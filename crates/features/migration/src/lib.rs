@@ -49,9 +49,9 @@ pub trait NacosPort: Send + Sync {
     /// The application of each gRPC connection.
     fn applications(&self) -> Vec<String>;
 
-    /// Asks up to `count` clients to connect again, and returns their number. Closes the connections that have ignored an
-    /// earlier request.
-    fn ask_to_reconnect(&self, count: usize) -> usize;
+    /// Asks up to `count` clients to connect again, and returns the lease of each, if it has one. Closes the connections that
+    /// have ignored an earlier request.
+    fn ask_to_reconnect(&self, count: usize) -> Vec<Option<LeaseId>>;
 
     /// The registration of a copy on `lease`.
     ///
@@ -100,7 +100,7 @@ impl MemberQuery for ConnectionsQuery {
 
 impl MemberQuery for ReconnectQuery {
     const NAME: &'static str = "migration-reconnect";
-    type Answer = usize;
+    type Answer = Vec<Option<LeaseId>>;
 }
 
 impl Migration {

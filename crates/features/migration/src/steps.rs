@@ -9,7 +9,7 @@ use orana_api::migration::{AdvanceMigration, MigrationComparison, MigrationStage
 use orana_catalog::{CatalogError, ListReader, MirroredConfig, ServiceId, listed};
 use orana_core::Address;
 use orana_member::wall_time;
-use orana_state::{ClientProtocol, CommandAction, RegistrationOwner};
+use orana_state::{ClientProtocol, CommandAction, LeaseId, RegistrationOwner};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::check::{find_betas, read_services};
@@ -397,7 +397,9 @@ impl Leader {
                 count: size,
                 of: before,
             };
-            let asked: usize = self.migration.kernel.members().ask(&query).await.partial().sum();
+            let leases = Vec::from_iter(self.migration.kernel.members().ask(&query).await.partial().flatten());
+            let asked = leases.len();
+            let returning = &self.instances_on(&leases.into_iter().flatten().collect())?;
             // A client that returns to Orana has two connections for a moment, or none.
             sleep(PUSH_TIME).await;
             wait_until(BATCH_TIMEOUT, || async {
@@ -409,11 +411,12 @@ impl Leader {
                     "only {left} of {asked} clients have left; point the address that they use at Nacos, on both ports"
                 );
                 require(left >= required_arrivals(asked).max(1), reason)?;
-                // Orana keeps their instances only for a while, so the batches must not outrun the logins at Nacos.
+                // Orana keeps their instances only for a while, so the next batch must not slow down this one.
                 let arrived = on_nacos().await?.zip(on_nacos_before);
                 let arrived = arrived.map_or(asked, |(now, before)| now.saturating_sub(before));
                 let reason = format!("only {arrived} of {asked} clients have arrived at Nacos");
-                require(arrived >= required_arrivals(asked), reason)
+                require(arrived >= required_arrivals(asked), reason)?;
+                self.check_returns(returning)
             })
             .await?;
         }
@@ -425,6 +428,34 @@ impl Leader {
             )
         })
         .await
+    }
+
+    /// The instances on these leases that consumers call.
+    fn instances_on(&self, leases: &BTreeSet<LeaseId>) -> Result<Vec<ServiceInstance>, MirrorError> {
+        let ids = Vec::from_iter(self.observed.lock().services.keys().cloned());
+        let mut instances = Vec::new();
+        for id in ids {
+            let listing = self.listing(&id)?;
+            let mut entries = listed(listing.instances_of(id.key()).iter(), ListReader::Nacos);
+            entries.retain(|entry| entry.registration.lease.is_some_and(|lease| leases.contains(&lease)));
+            let called = entries.iter().map(to_nacos).filter(is_called);
+            instances.extend(called.map(|instance| ServiceInstance::new(&id, instance)));
+        }
+        Ok(instances)
+    }
+
+    /// Nacos counts a connection before its client has registered anything, and also one that the client then gives up.
+    fn check_returns(&self, returning: &[ServiceInstance]) -> Result<(), MirrorError> {
+        let observed = self.observed.lock();
+        for one in returning {
+            let (service, address) = (one.service(), address_of(&one.instance));
+            let report = observed.services.get(&service);
+            require(
+                report.is_some_and(|report| report.on_nacos.contains(&address)),
+                format!("{address} has not registered {service} in Nacos; check the log of that client"),
+            )?;
+        }
+        Ok(())
     }
 
     /// Nacos forgets what operators have set for an instance a minute after its client has left.

@@ -148,9 +148,9 @@ impl NacosGrpcAdapter {
         names.map(Option::unwrap_or_default).collect()
     }
 
-    /// Asks up to `count` clients to connect again, and returns their number. Closes the connections that have ignored an
+    /// Asks up to `count` clients to connect again, and returns the lease of each. Closes the connections that have ignored an
     /// earlier request. Their instances stay listed meanwhile.
-    pub fn ask_to_reconnect(&self, count: usize) -> usize {
+    pub fn ask_to_reconnect(&self, count: usize) -> Vec<Option<LeaseId>> {
         let now = std::time::Instant::now();
         let mut connections = self.connections.all();
         connections
@@ -160,7 +160,8 @@ impl NacosGrpcAdapter {
             .iter()
             .filter(|connection| connection.ask_to_move(now))
             .take(count)
-            .count()
+            .map(|connection| connection.lease())
+            .collect()
     }
 
     /// Number of clients.

@@ -21,7 +21,7 @@ impl NacosPort for ConnectedAdapters {
         self.nacos.grpc.applications()
     }
 
-    fn ask_to_reconnect(&self, count: usize) -> usize {
+    fn ask_to_reconnect(&self, count: usize) -> Vec<Option<LeaseId>> {
         self.nacos.grpc.ask_to_reconnect(count)
     }
 
