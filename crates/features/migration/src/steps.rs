@@ -43,6 +43,13 @@ const MAX_WRITES_PER_COMMAND: usize = 500;
 /// Connections to Nacos, each with its node.
 type Batch<'a> = [(&'a NacosApi, NacosConnection)];
 
+/// The side to which clients move.
+#[derive(Clone, Copy)]
+enum Destination {
+    Orana,
+    Nacos,
+}
+
 /// How many of `total` connections move next, if `moved` are on the new side: 1 % at first, and then 10 % at a time.
 fn batch_size(total: usize, moved: usize, percent: u8, is_first: bool) -> usize {
     let missing = (total * usize::from(percent)).div_ceil(100).saturating_sub(moved);
@@ -225,7 +232,8 @@ impl Leader {
         sleep_until(self.started_at + LIST_DELAY).await;
         // The batch of a previous leader may not have been reset at all.
         if !self.holds()?.instances.is_empty() {
-            let _ = wait_until(BATCH_TIMEOUT / 3, || async { self.check_arrivals(&self.holds()?) }).await;
+            let have_arrived = || async { self.check_arrivals(&self.holds()?.instances, Destination::Orana) };
+            let _ = wait_until(BATCH_TIMEOUT / 3, have_arrived).await;
             self.hold(Vec::new()).await?;
         }
         for batch_number in 0.. {
@@ -295,22 +303,30 @@ impl Leader {
                 batch.len()
             );
             require(arrived >= required_arrivals(batch.len()), reason)?;
-            self.check_arrivals(holds)
+            self.check_arrivals(&holds.instances, Destination::Orana)
         })
         .await
     }
 
-    fn check_arrivals(&self, holds: &Holds) -> Result<(), MirrorError> {
+    /// A server counts a connection before its client has registered anything, and also one that the client then gives up.
+    fn check_arrivals(&self, moving: &[ServiceInstance], destination: Destination) -> Result<(), MirrorError> {
         let observed = self.observed.lock();
-        for held in &holds.instances {
-            let (service, address) = (held.service(), address_of(&held.instance));
-            let has_arrived = observed
-                .services
-                .get(&service)
-                .is_some_and(|report| report.on_orana.contains(&address));
+        for one in moving {
+            let (service, address) = (one.service(), address_of(&one.instance));
+            let report = observed.services.get(&service);
+            let (registered, advice) = match destination {
+                Destination::Orana => (
+                    report.map(|report| &report.on_orana),
+                    "in Orana; `orana problems` shows rejected clients",
+                ),
+                Destination::Nacos => (
+                    report.map(|report| &report.on_nacos),
+                    "in Nacos; check the log of that client",
+                ),
+            };
             require(
-                has_arrived,
-                format!("{address} has not registered {service} in Orana; `orana problems` shows rejected clients"),
+                registered.is_some_and(|registered| registered.contains(&address)),
+                format!("{address} has not registered {service} {advice}"),
             )?;
         }
         Ok(())
@@ -416,7 +432,7 @@ impl Leader {
                 let arrived = arrived.map_or(asked, |(now, before)| now.saturating_sub(before));
                 let reason = format!("only {arrived} of {asked} clients have arrived at Nacos");
                 require(arrived >= required_arrivals(asked), reason)?;
-                self.check_returns(returning)
+                self.check_arrivals(returning, Destination::Nacos)
             })
             .await?;
         }
@@ -442,20 +458,6 @@ impl Leader {
             instances.extend(called.map(|instance| ServiceInstance::new(&id, instance)));
         }
         Ok(instances)
-    }
-
-    /// Nacos counts a connection before its client has registered anything, and also one that the client then gives up.
-    fn check_returns(&self, returning: &[ServiceInstance]) -> Result<(), MirrorError> {
-        let observed = self.observed.lock();
-        for one in returning {
-            let (service, address) = (one.service(), address_of(&one.instance));
-            let report = observed.services.get(&service);
-            require(
-                report.is_some_and(|report| report.on_nacos.contains(&address)),
-                format!("{address} has not registered {service} in Nacos; check the log of that client"),
-            )?;
-        }
-        Ok(())
     }
 
     /// Nacos forgets what operators have set for an instance a minute after its client has left.
