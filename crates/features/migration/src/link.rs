@@ -79,6 +79,15 @@ fn client_of(node: &str, ca: Option<&str>) -> Result<ApiClient, MirrorError> {
     Ok(ApiClient::new(format!("{scheme}://{address}"), settings))
 }
 
+/// One client for each node. It connects to none, so an error is a mistake in `source`.
+pub(crate) fn clients_of(source: &NacosSource) -> Result<Vec<ApiClient>, MirrorError> {
+    if !(1..=MAX_NODES).contains(&source.nodes.len()) {
+        return Err(MirrorError::new(format!("expected 1 to {MAX_NODES} nodes")));
+    }
+    let clients = source.nodes.iter().map(|node| client_of(node, source.ca.as_deref()));
+    clients.collect()
+}
+
 fn grpc_url(node: &str, user: Option<(&str, &str)>) -> Option<ServiceUrl> {
     let address = node.strip_prefix("http://").unwrap_or(node);
     let url = ServiceUrl::parse(&format!("nacos://{address}"))
@@ -95,11 +104,7 @@ fn grpc_url(node: &str, user: Option<(&str, &str)>) -> Option<ServiceUrl> {
 impl Link {
     /// Logs in at the first node that responds. `cluster` is the ID of this cluster.
     pub(crate) async fn open(source: &NacosSource, cluster: String) -> Result<Link, MirrorError> {
-        if !(1..=MAX_NODES).contains(&source.nodes.len()) {
-            return Err(MirrorError::new(format!("expected 1 to {MAX_NODES} nodes")));
-        }
-        let clients = source.nodes.iter().map(|node| client_of(node, source.ca.as_deref()));
-        let clients: Vec<ApiClient> = clients.collect::<Result<_, _>>()?;
+        let clients = clients_of(source)?;
         let password = source.password.as_ref().map_or("", |password| password.expose());
         let user = source.username.as_deref().map(|name| (name, password));
         let mut failure = NacosError::NoAdministrator;

@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::check::{check, check_source};
 use crate::error::MirrorError;
-use crate::link::{APPLICATION, LinkState};
+use crate::link::{APPLICATION, Link, LinkState, clients_of};
 use crate::record::MigrationRecord;
 use crate::{ComparisonQuery, Migration};
 
@@ -76,13 +76,19 @@ impl Migration {
         Ok(MigrationRecord::read(&self.kernel.records(caller)).map_err(orana_catalog::CatalogError::from)?)
     }
 
+    /// A malformed source is the caller's mistake. Only one that does not work is a bad gateway.
+    async fn open_source(&self, source: &NacosSource) -> ApiResult<Link> {
+        clients_of(source).map_err(|error| ApiError::field("source", error))?;
+        Box::pin(self.open_link(source)).await.map_err(unusable)
+    }
+
     async fn check_migration(self: &Arc<Self>, caller: &Caller, request: CheckMigration) -> ApiResult<MigrationCheck> {
         let is_new = request.source.is_some();
         let source = match request.source {
             Some(source) => source,
             None => self.record(caller)?.ok_or_else(no_migration)?.source,
         };
-        let link = Box::pin(self.open_link(&source)).await.map_err(unusable)?;
+        let link = self.open_source(&source).await?;
         if is_new {
             check_source(&link, &source).await.map_err(unusable)?;
         }
@@ -99,7 +105,7 @@ impl Migration {
 
     async fn start_migration(self: &Arc<Self>, caller: &Caller, request: StartMigration) -> ApiResult<MigrationCheck> {
         let source = request.source;
-        let link = Box::pin(self.open_link(&source)).await.map_err(unusable)?;
+        let link = self.open_source(&source).await?;
         let key = check_source(&link, &source).await.map_err(unusable)?;
         let view = self.kernel.view(caller).await?;
         let found = Box::pin(check(

@@ -45,7 +45,7 @@ def run(name, configuration, *options):
     command += ["--checks", "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"]
     command += ["--phases", "fuzzing", "--max-examples", "20", "--seed", "1", "--suppress-health-check", "all"]
     # Streams of events do not end, and the token of this script must stay.
-    command += ["--exclude-path-regex", "^/v1/(events|audit/stream)$", "--exclude-operation-id", "remove_token", *options]
+    command += ["--exclude-path-regex", "^/v1/(events|audit/stream)$", "--exclude-operation-id", "revoke_token", *options]
     return subprocess.run(command, cwd=os.environ["HOME"], stdout=sys.stderr).returncode == 0
 
 
