@@ -267,7 +267,7 @@ fn apply_snapshots(
     while let Some(snapshot) = next {
         let grace = shared.policy.settings.recovery_grace;
         subscription.cache.lock().is_data_kept = shared.policy.backend.has_kept_data(grace);
-        if snapshot.skipped.count > 0 && snapshot.skipped != *skipped {
+        if snapshot.skipped.count > 0 && !snapshot.skipped.is_being_read && snapshot.skipped != *skipped {
             *skipped = snapshot.skipped.clone();
             let first = skipped.first.as_deref().unwrap_or_default();
             let message = format!("{} invalid urls in the registry, first: {first}", skipped.count);

@@ -40,6 +40,8 @@ pub struct SkippedEntries {
     pub count: usize,
     /// The location of the first one, and why it is invalid.
     pub first: Option<Arc<str>>,
+    /// Whether the first attempt to read the metadata of an instance is still running, so that more providers may follow.
+    pub is_being_read: bool,
 }
 
 /// The source of a snapshot.

@@ -20,7 +20,6 @@ mod setting_check;
 mod zone_aware;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use orana_core::{Invocation, ReplyFuture, ServiceUrl};
 
@@ -43,19 +42,6 @@ use crate::picker::Picker;
 pub trait Cluster: Send + Sync + 'static {
     /// Performs `invocation` with endpoints from `picker`.
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a>;
-
-    /// The time that the strategy allows for a whole call, if it has such a limit.
-    fn total_timeout(&self, _consumer: &ServiceUrl, _invocation: &Invocation) -> Option<Duration> {
-        None
-    }
-}
-
-/// A copy of `invocation` whose deadline is at most `total` from now. `None` without such a limit.
-pub(crate) fn with_total_timeout(invocation: &Invocation, total: Option<Duration>) -> Option<Invocation> {
-    let end = Instant::now().checked_add(total?)?;
-    let mut limited = invocation.clone();
-    limited.options.deadline = Some(invocation.options.deadline.map_or(end, |deadline| deadline.min(end)));
-    Some(limited)
 }
 
 /// What strategies are created with.

@@ -4,9 +4,13 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_core::{Invocation, Invoker, ReplyFuture, RpcError, ServiceUrl};
+use futures_util::FutureExt;
+use futures_util::future::select_all;
+use orana_core::{ConnectionState, Invocation, Invoker, ReplyFuture, RpcError, ServiceUrl};
+use tokio::sync::Semaphore;
 
-use crate::cluster::{Cluster, with_total_timeout};
+use crate::call_wait::MAX_WAITING_CALLS;
+use crate::cluster::{Cluster, FailfastCluster};
 use crate::directory::Directory;
 use crate::endpoint::{OutlierDetector, OutlierSettings};
 use crate::explain::{self, ExplainRequest, Explanation};
@@ -31,6 +35,7 @@ impl ClusterInvoker {
                 directory,
                 balancers,
                 sticky: StickyEndpoint::default(),
+                waiting_calls: Semaphore::new(MAX_WAITING_CALLS),
             }),
             cluster,
         }
@@ -44,30 +49,6 @@ impl ClusterInvoker {
     /// Explains where such a call would go now and why. Calls no provider and changes no state.
     pub fn explain(&self, request: &ExplainRequest<'_>) -> Explanation {
         explain::builder::explain(&self.context, request)
-    }
-
-    fn execute<'a>(&'a self, invocation: &'a Invocation) -> ReplyFuture<'a> {
-        let picker = Picker::new(&self.context);
-        match invocation.options.once {
-            true => crate::cluster::FailfastCluster.execute(invocation, picker),
-            false => self.cluster.execute(invocation, picker),
-        }
-    }
-
-    /// Waits for the first connections to a new list, at most as long as an attempt may take.
-    async fn wait_for_connections(&self, invocation: &Invocation) {
-        let directory = &self.context.directory;
-        let configured = || {
-            directory
-                .configured_consumer()
-                .method_timeout(&invocation.effective_method_name())
-        };
-        let mut limit = invocation.options.timeout.unwrap_or_else(configured);
-        if let Some(deadline) = invocation.options.deadline {
-            limit = limit.min(deadline.saturating_duration_since(Instant::now()));
-        }
-        // After the limit, the strategy reports that no provider can be reached.
-        let _ = tokio::time::timeout(limit, directory.settled()).await;
     }
 
     /// The error that a call returns now if no provider can be called.
@@ -85,21 +66,27 @@ impl Invoker for ClusterInvoker {
     }
 
     fn invoke<'a>(&'a self, invocation: &'a Invocation) -> ReplyFuture<'a> {
-        if !self.context.directory.is_connecting() {
-            return self.execute(invocation);
+        let picker = Picker::new(&self.context);
+        match invocation.options.once {
+            true => FailfastCluster.execute(invocation, picker),
+            false => self.cluster.execute(invocation, picker),
         }
-        Box::pin(async move {
-            // The wait is a part of the total time.
-            let consumer = self.context.directory.configured_consumer();
-            let limited = with_total_timeout(invocation, self.cluster.total_timeout(&consumer, invocation));
-            let invocation = limited.as_ref().unwrap_or(invocation);
-            self.wait_for_connections(invocation).await;
-            self.execute(invocation).await
-        })
     }
 
     fn is_available(&self) -> bool {
         let list = self.context.directory.list();
         list.is_ok_and(|list| list.endpoints().iter().any(|endpoint| endpoint.is_available()))
+    }
+
+    fn connection_state(&self) -> ConnectionState {
+        let directory = &self.context.directory;
+        let version = directory.version();
+        let expected = version.expected();
+        let endpoints = expected.as_ref().unwrap_or(&version).endpoints();
+        match directory.awaited_events(&version, endpoints) {
+            Some(events) => ConnectionState::Connecting(Box::pin(select_all(events).map(drop))),
+            None if self.is_available() => ConnectionState::Open,
+            None => ConnectionState::Down,
+        }
     }
 }

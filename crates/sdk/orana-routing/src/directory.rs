@@ -19,12 +19,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orana_core::registry::selects_several_groups;
-use orana_core::{Connector, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{BoxFuture, ConnectionState, Connector, RpcError, RpcErrorCode, ServiceUrl};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
 pub(crate) use self::version::EndpointListGuard;
 use self::version::{DirectoryVersion, VersionCell};
+use crate::endpoint::Endpoint;
 use crate::filter;
 use crate::governance::GovernanceRules;
 
@@ -73,6 +74,19 @@ pub struct Directory {
     task: Option<AbortHandle>,
 }
 
+/// The providers that a registry lists.
+#[derive(Clone, Debug, Default)]
+pub struct ProviderList {
+    /// An empty list means that the service has no provider.
+    pub providers: Arc<[ServiceUrl]>,
+    /// Why the list may lack providers, such as an instance whose metadata cannot be read. It is a part of the error while no
+    /// provider can be called.
+    pub awaited: Option<Arc<str>>,
+    /// Whether a first attempt to read rules or metadata is running, after which the list may have more providers. Calls
+    /// without a provider wait for that.
+    pub is_being_read: bool,
+}
+
 /// The newest input of the directory task.
 #[derive(Clone, Debug, Default)]
 struct DirectoryUpdate {
@@ -80,6 +94,8 @@ struct DirectoryUpdate {
     providers: Option<Arc<[ServiceUrl]>>,
     /// Why the list may lack providers.
     awaited: Option<Arc<str>>,
+    /// While the list is being read: the one from before.
+    last_complete: Option<Arc<[ServiceUrl]>>,
     /// The rules that apply to the list.
     governance: GovernanceRules,
 }
@@ -158,7 +174,7 @@ impl Directory {
         provider_set.apply_list(&providers);
         let published = Arc::new(VersionCell::new(&consumer));
         let list = Arc::new(provider_set.build_list());
-        published.publish(provider_set.version(list));
+        published.publish(provider_set.version(list, None));
         Directory {
             has_several_groups: consumer.parameter("group").is_some_and(selects_several_groups),
             origin: origin.into(),
@@ -169,6 +185,7 @@ impl Directory {
             updates: watch::Sender::new(DirectoryUpdate {
                 providers: Some(providers),
                 awaited: None,
+                last_complete: None,
                 governance,
             }),
             is_settled: watch::channel(true).1,
@@ -203,15 +220,24 @@ impl Directory {
     /// Sets the complete list of providers. An empty list means that the service has no provider. If
     /// several lists arrive quickly, only the newest one is applied.
     pub fn notify(&self, providers: Arc<[ServiceUrl]>) {
-        self.notify_partly(providers, None);
+        let list = ProviderList {
+            providers,
+            ..ProviderList::default()
+        };
+        self.update(list, None);
     }
 
-    /// Like [`Directory::notify`], for a list that may lack providers. `awaited` says why, such as an instance
-    /// whose metadata cannot be read. It is a part of the error while no provider can be called.
-    pub fn notify_partly(&self, providers: Arc<[ServiceUrl]>, awaited: Option<Arc<str>>) {
+    /// Like [`Directory::notify`], for a list that may lack providers. New `rules` take effect together with it, so no call
+    /// sees one without the other.
+    pub fn update(&self, list: ProviderList, rules: Option<GovernanceRules>) {
         self.updates.send_modify(|update| {
-            update.providers = Some(providers);
-            update.awaited = awaited;
+            let previous = update.providers.replace(list.providers).unwrap_or_default();
+            let last_complete = update.last_complete.take().unwrap_or(previous);
+            update.last_complete = list.is_being_read.then_some(last_complete);
+            update.awaited = list.awaited;
+            if let Some(rules) = rules {
+                update.governance = rules;
+            }
         });
     }
 
@@ -241,7 +267,8 @@ impl Directory {
 
     /// Whether the registry lists providers, even if none of them can be called.
     pub fn has_providers(&self) -> bool {
-        matches!(self.state(), DirectoryState::Listed | DirectoryState::Unusable)
+        let version = self.published.load();
+        matches!(version.state, DirectoryState::Listed | DirectoryState::Unusable) || version.is_being_read
     }
 
     /// Waits until all providers of the list have been tried, but at most half a second after the first one
@@ -269,14 +296,41 @@ impl Directory {
         self.has_several_groups
     }
 
-    /// Whether a call should wait for [`Directory::settled`]: the first list has arrived and is being applied, or all
-    /// providers are new and their first connections are being opened.
-    pub(crate) fn is_connecting(&self) -> bool {
-        let version = self.published.load();
-        if version.state == DirectoryState::Waiting {
-            return self.updates.borrow().providers.is_some();
+    /// The newest version, in any state. Its list is empty unless [`Directory::list`] succeeds.
+    pub(crate) fn version(&self) -> EndpointListGuard {
+        EndpointListGuard(self.published.load())
+    }
+
+    /// The events after which a call may find an available provider, if `on_route` are its endpoints in `version`. `None` if
+    /// it has one already, or has nothing to wait for.
+    pub(crate) fn awaited_events(
+        &self,
+        version: &EndpointListGuard,
+        on_route: &[Arc<Endpoint>],
+    ) -> Option<Vec<BoxFuture<'static, ()>>> {
+        let mut events = Vec::new();
+        for endpoint in on_route {
+            if let ConnectionState::Connecting(attempt) = endpoint.invoker().connection_state() {
+                events.push(attempt);
+            }
         }
-        EndpointListGuard(version).is_unconnected() && !*self.is_settled.borrow()
+        // This comes second, so that a connection that opens meanwhile is not missed.
+        if on_route.iter().any(|endpoint| endpoint.is_available()) {
+            return None;
+        }
+        let has_first_list = version.0.state == DirectoryState::Waiting && self.updates.borrow().providers.is_some();
+        if events.is_empty() && !version.0.is_being_read && !has_first_list {
+            return None;
+        }
+        let mut is_settled = self.is_settled.clone();
+        if (has_first_list || version.is_unconnected()) && !*is_settled.borrow() {
+            // Otherwise all waiting calls would go to the provider that connects first.
+            return Some(vec![Box::pin(async move {
+                let _ = is_settled.wait_for(|is_settled| *is_settled).await;
+            })]);
+        }
+        events.push(self.published.replaced(version));
+        Some(events)
     }
 
     /// The error for a call that finds a list without any connected provider.

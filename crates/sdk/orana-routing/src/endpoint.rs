@@ -13,7 +13,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
-use orana_core::{Invoker, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{ConnectionState, Invocation, Invoker, ReplyFuture, RpcError, RpcErrorCode, ServiceUrl};
 
 use self::method_breakers::{BreakerCall, MethodBreakers};
 pub(crate) use self::outlier::{OutlierDetector, OutlierRecord, OutlierSettings};
@@ -45,7 +45,12 @@ pub struct Endpoint {
     /// The start time, if the provider registered one.
     started_at: Option<EpochMillis>,
     warm_up: u64,
+    /// See [`Endpoint::placeholder`].
+    is_placeholder: bool,
 }
+
+/// The invoker of a placeholder. Its wait ends with the next list of the directory.
+struct PlaceholderInvoker(ServiceUrl);
 
 impl Endpoint {
     /// Creates an endpoint with fresh statistics. `url` is the merged URL.
@@ -86,7 +91,21 @@ impl Endpoint {
             original,
             invoker,
             statistics,
+            is_placeholder: false,
         }
+    }
+
+    /// Stands in for a provider that cannot be called yet, so that rules route to it and not around it.
+    pub(crate) fn placeholder(original: ServiceUrl, url: ServiceUrl) -> Endpoint {
+        let invoker = Arc::new(PlaceholderInvoker(url.clone()));
+        Endpoint {
+            is_placeholder: true,
+            ..Endpoint::with_statistics(original, url, invoker, Arc::default())
+        }
+    }
+
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.is_placeholder
     }
 
     /// The same endpoint with another registered URL.
@@ -205,6 +224,24 @@ impl Endpoint {
     }
 }
 
+impl Invoker for PlaceholderInvoker {
+    fn url(&self) -> &ServiceUrl {
+        &self.0
+    }
+
+    fn invoke<'a>(&'a self, _: &'a Invocation) -> ReplyFuture<'a> {
+        Box::pin(async { Err(RpcError::new(RpcErrorCode::Network, "not connected yet").with_unsent(true)) })
+    }
+
+    fn is_available(&self) -> bool {
+        false
+    }
+
+    fn connection_state(&self) -> ConnectionState {
+        ConnectionState::Connecting(Box::pin(std::future::pending()))
+    }
+}
+
 impl fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Endpoint({}, weight {})", self.address, self.weight)
@@ -236,7 +273,7 @@ fn warm_up_weight(weight: u32, started: EpochMillis, warm_up: u64, now: EpochMil
 
 #[cfg(test)]
 pub(crate) mod tests {
-    use orana_core::{Invocation, ReplyFuture, RpcReply};
+    use orana_core::RpcReply;
 
     use super::*;
 

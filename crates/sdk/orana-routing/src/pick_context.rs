@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use arc_swap::ArcSwapOption;
 use orana_core::ServiceUrl;
+use tokio::sync::Semaphore;
 
 use crate::call::RoutingCall;
 use crate::call_outcome::CallOutcome;
@@ -21,6 +22,8 @@ pub(crate) struct PickContext {
     pub(crate) sticky: StickyEndpoint,
     /// `None` unless the consumer URL enables outlier ejection (`outlier=true`).
     pub(crate) outliers: Option<OutlierDetector>,
+    /// One permit for each call that may wait for a provider.
+    pub(crate) waiting_calls: Semaphore,
 }
 
 /// The endpoint that calls with `sticky=true` go to while it is available. All methods of a reference

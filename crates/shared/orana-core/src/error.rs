@@ -76,6 +76,7 @@ struct RpcErrorDetails {
     exception: Option<Exception>,
     status: Option<GrpcStatus>,
     source: Option<Arc<dyn Error + Send + Sync>>,
+    is_unsent: bool,
 }
 
 impl RpcErrorCode {
@@ -145,6 +146,7 @@ impl RpcError {
             exception: None,
             status: None,
             source: None,
+            is_unsent: false,
         }))
     }
 
@@ -221,6 +223,20 @@ impl RpcError {
     pub fn with_source(mut self, source: impl Error + Send + Sync + 'static) -> RpcError {
         self.0.source = Some(Arc::new(source));
         self
+    }
+
+    /// Sets [`is_unsent`](Self::is_unsent).
+    #[doc(hidden)]
+    pub fn with_unsent(mut self, is_unsent: bool) -> RpcError {
+        self.0.is_unsent = is_unsent;
+        self
+    }
+
+    /// Whether the provider has certainly not processed this attempt: nothing was written, or the peer has said so
+    /// (RFC 9113, section 8.7). The cluster clears it, so that the error of a nested call never repeats the outer one.
+    #[doc(hidden)]
+    pub fn is_unsent(&self) -> bool {
+        self.0.is_unsent
     }
 
     /// The kind of the failure.

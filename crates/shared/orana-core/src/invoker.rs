@@ -33,6 +33,22 @@ pub trait Invoker: Send + Sync + 'static {
     fn is_available(&self) -> bool {
         true
     }
+
+    /// The state of the connection, which tells a call without an available provider whether to wait.
+    fn connection_state(&self) -> ConnectionState {
+        ConnectionState::Open
+    }
+}
+
+/// The connection of an [`Invoker`].
+pub enum ConnectionState {
+    /// A call can be sent, even if the invoker is not available.
+    Open,
+    /// A first connection is being opened, or the first one after an orderly close. The future completes when that attempt
+    /// has ended.
+    Connecting(BoxFuture<'static, ()>),
+    /// An attempt has failed, and none has succeeded since.
+    Down,
 }
 
 /// Wraps calls (`org.apache.dubbo.rpc.Filter`). A filter can change the call, reject it, or inspect its
@@ -89,5 +105,9 @@ impl Invoker for FilteredInvoker {
 
     fn is_available(&self) -> bool {
         self.next.is_available()
+    }
+
+    fn connection_state(&self) -> ConnectionState {
+        self.next.connection_state()
     }
 }

@@ -41,7 +41,7 @@ pub use error::{Exception, RpcError, RpcErrorCode};
 pub use escape::{escape_control, escape_control_in_json};
 pub use grpc_status::GrpcStatus;
 pub use invocation::{ArgumentTexts, CallOptions, EncodedArguments, Invocation, MethodKind, ServiceMethod};
-pub use invoker::{BoxFuture, Connector, Filter, Invoker, ReplyFuture, build_filter_chain};
+pub use invoker::{BoxFuture, ConnectionState, Connector, Filter, Invoker, ReplyFuture, build_filter_chain};
 pub use key::ServiceKey;
 pub use log_throttle::LogThrottle;
 pub use message_stream::{MessageStream, StreamAttachments, ValueEncoding};

@@ -12,6 +12,7 @@
 
 mod argument_text;
 mod arguments;
+mod connection_slot;
 mod context;
 pub mod dubbo;
 mod encode_buffer;

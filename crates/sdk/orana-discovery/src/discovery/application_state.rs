@@ -233,6 +233,7 @@ impl ApplicationState {
     /// Adds the instances whose services are unknown.
     pub(super) fn add_waiting(&mut self, application: &str, skipped: &mut SkippedEntries) {
         self.update_served();
+        skipped.is_being_read |= self.is_listed() && !self.is_settled();
         let unread = self.documents.iter().filter(|(_, state)| state.reason.is_some());
         for (revision, state) in unread {
             let waiting = state.instances.len();
@@ -278,7 +279,7 @@ impl ApplicationState {
             }));
         }
         if was_serving && self.served.is_empty() {
-            // Calls fail from now on, and their error must name what is awaited.
+            // The error of a call must name what it has waited for.
             self.mark_overdue();
         }
     }

@@ -24,10 +24,6 @@ const IDLE_TIME: Duration = Duration::from_secs(30);
 /// How long the first list waits for further documents once it has a provider.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// How long a later list without a provider waits for the first answer about a new document. A read takes
-/// milliseconds, in which each call would fail. The removed addresses are in use for this time at most.
-const HANDOVER_PERIOD: Duration = Duration::from_millis(500);
-
 /// What can be watched.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum DiscoverySource {
@@ -273,13 +269,6 @@ impl ProviderIndex {
             }
             let is_settled = |name: &Arc<str>| applications.get(name).is_some_and(ApplicationState::is_settled);
             let is_reading = !providers.iter().all(is_settled);
-            if subscriber.ready.is_none() && is_reading && !subscriber.query.any_interface() {
-                let handover_end = grace_end.unwrap_or(now + HANDOVER_PERIOD);
-                if now < handover_end && !has_provider(&subscriber.query, providers, applications, pool) {
-                    subscriber.grace_end = Some(handover_end);
-                    continue;
-                }
-            }
             if subscriber.ready.is_some() && is_reading {
                 if !has_provider(&subscriber.query, providers, applications, pool) {
                     continue;

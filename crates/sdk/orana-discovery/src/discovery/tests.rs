@@ -231,7 +231,7 @@ async fn the_only_instance_is_dropped_although_its_successor_cannot_be_read() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_removed_address_stays_for_half_a_second_while_its_successor_is_read() {
+async fn a_removed_address_leaves_at_once_and_the_list_says_that_its_successor_is_being_read() {
     let server = MemoryDiscovery::named("discovery handover");
     let connector = Arc::new(TestConnector::default());
     let [old, new, consumer] = [(); 3].map(|()| process(&server, &connector));
@@ -244,9 +244,15 @@ async fn a_removed_address_stays_for_half_a_second_while_its_successor_is_read()
     new.register(&of(2)).await.unwrap();
     old.close().await;
     let removed_at = Instant::now();
-    wait_for(&mut greeters, &[]).await;
-    let kept = removed_at.elapsed();
-    assert!((490..=510).contains(&kept.as_millis()), "{kept:?}");
+    let mut latest = greeters.recv().await.unwrap();
+    while !providers(&latest).is_empty() {
+        latest = greeters.recv().await.unwrap();
+    }
+    assert!(latest.skipped.is_being_read && removed_at.elapsed().as_millis() < 100);
+    assert!(
+        !greeters.recv().await.unwrap().skipped.is_being_read,
+        "the read has failed"
+    );
 }
 
 #[tokio::test(start_paused = true)]

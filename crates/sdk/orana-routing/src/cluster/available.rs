@@ -12,12 +12,12 @@ pub struct AvailableCluster;
 impl Cluster for AvailableCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let endpoints = picker.pick_all(invocation)?;
+            let endpoints = picker.pick_all(invocation).await?;
             let Some(endpoint) = endpoints.iter().find(|endpoint| endpoint.is_available()) else {
                 let message = format!("none of the {} providers is connected", endpoints.len());
                 return Err(RpcError::new(RpcErrorCode::Network, message).with_invocation(invocation));
             };
-            picker.attempt(endpoint, invocation).await
+            picker.attempt(endpoint.into(), invocation, &[]).await.outcome
         })
     }
 }

@@ -18,11 +18,11 @@ pub struct BroadcastCluster;
 impl Cluster for BroadcastCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let endpoints = picker.pick_all(invocation)?;
+            let endpoints = picker.pick_all(invocation).await?;
             let limit = failure_limit(
                 endpoints.len(),
                 picker
-                    .consumer()?
+                    .consumer()
                     .method_number_or(&invocation.effective_method_name(), FAIL_PERCENT, 100),
             );
             let mut last = Ok(RpcReply::null());
@@ -31,7 +31,12 @@ impl Cluster for BroadcastCluster {
             let mut failure = None;
             for endpoint in &endpoints {
                 called += 1;
-                match picker.attempt(endpoint, invocation).await {
+                match picker
+                    .only(endpoint)
+                    .attempt(endpoint.into(), invocation, &[])
+                    .await
+                    .outcome
+                {
                     Ok(reply) => last = Ok(reply),
                     Err(error) => {
                         tracing::warn!(%error, "provider failed (broadcast)");

@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::Cluster;
 use super::retry::MAX_RETRIES;
 use crate::endpoint::Endpoint;
-use crate::picker::{Picker, WeakPicker};
+use crate::picker::{Attempt, Picker, WeakPicker};
 
 /// Defaults for the number of background retries and for the number of calls that wait for a retry.
 pub(crate) const DEFAULT_RETRIES: u32 = 3;
@@ -84,10 +84,12 @@ async fn retry_until_done(failed: FailedCall) {
 async fn retry_once(mut failed: FailedCall) -> Option<FailedCall> {
     let guard = failed.picker.upgrade()?;
     let picker = guard.picker();
-    let error = match picker.pick(&failed.invocation, std::slice::from_ref(&failed.last_endpoint)) {
-        Ok(pick) => {
-            failed.last_endpoint = pick.endpoint;
-            match picker.attempt(&failed.last_endpoint, &failed.invocation).await {
+    let tried = [Arc::clone(&failed.last_endpoint)];
+    let error = match picker.pick(&failed.invocation, &tried).await {
+        Ok(picked) => {
+            let attempt = picker.attempt(picked, &failed.invocation, &tried).await;
+            failed.last_endpoint = attempt.endpoint;
+            match attempt.outcome {
                 Ok(_) => return None,
                 Err(error) => error,
             }
@@ -103,8 +105,9 @@ async fn retry_once(mut failed: FailedCall) -> Option<FailedCall> {
 impl Cluster for FailbackCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let endpoint = picker.pick(invocation, &[])?.endpoint;
-            match picker.attempt(&endpoint, invocation).await {
+            let picked = picker.pick(invocation, &[]).await?;
+            let Attempt { endpoint, outcome } = picker.attempt(picked, invocation, &[]).await;
+            match outcome {
                 Ok(reply) => Ok(reply),
                 Err(error) if error.exception().is_some() => Err(error),
                 Err(error) => {

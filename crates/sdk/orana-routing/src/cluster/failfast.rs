@@ -12,8 +12,8 @@ pub struct FailfastCluster;
 impl Cluster for FailfastCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let endpoint = picker.pick(invocation, &[])?.endpoint;
-            picker.attempt(&endpoint, invocation).await
+            let picked = picker.pick(invocation, &[]).await?;
+            picker.attempt(picked, invocation, &[]).await.outcome
         })
     }
 }

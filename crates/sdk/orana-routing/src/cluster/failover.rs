@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use orana_core::{Invocation, ReplyFuture, RpcError, RpcReply, ServiceUrl};
 
+use super::Cluster;
 use super::retry::{RetryBudget, retries};
-use super::{Cluster, with_total_timeout};
 use crate::endpoint::Endpoint;
-use crate::picker::Picker;
+use crate::picker::{Attempt, Picker};
 
 /// Default number of retries.
 pub(crate) const DEFAULT_RETRIES: u32 = 2;
@@ -39,8 +39,9 @@ impl FailoverCluster {
         loop {
             // If the list has become empty meanwhile, that error is returned instead of the previous
             // one.
-            let endpoint = picker.pick(invocation, &tried)?.endpoint;
-            let error = match picker.attempt(&endpoint, invocation).await {
+            let picked = picker.pick(invocation, &tried).await?;
+            let Attempt { endpoint, outcome } = picker.attempt(picked, invocation, &tried).await;
+            let error = match outcome {
                 Ok(reply) => {
                     if let Some(last) = tried.last() {
                         tracing::warn!(
@@ -85,16 +86,22 @@ impl FailoverCluster {
 impl Cluster for FailoverCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let consumer = picker.consumer().map_err(|error| error.with_invocation(invocation))?;
-            let limited = with_total_timeout(invocation, self.total_timeout(&consumer, invocation));
+            let total = picker
+                .consumer()
+                .try_method_millis(&invocation.effective_method_name(), TOTAL_TIMEOUT);
+            let limited = with_total_timeout(invocation, total.ok().flatten());
             self.attempts(limited.as_ref().unwrap_or(invocation), picker).await
         })
     }
+}
 
-    fn total_timeout(&self, consumer: &ServiceUrl, invocation: &Invocation) -> Option<Duration> {
-        let total = consumer.try_method_millis(&invocation.effective_method_name(), TOTAL_TIMEOUT);
-        total.ok().flatten()
-    }
+/// A copy of `invocation` whose deadline is at most `total` from now. `None` without such a limit.
+fn with_total_timeout(invocation: &Invocation, total: Option<Duration>) -> Option<Invocation> {
+    let total = total?;
+    let end = Instant::now().checked_add(total)?;
+    let mut limited = invocation.clone();
+    limited.options.deadline = Some(invocation.options.deadline.map_or(end, |deadline| deadline.min(end)));
+    Some(limited)
 }
 
 /// Adds the addresses of all attempts to an error, if there was more than one.

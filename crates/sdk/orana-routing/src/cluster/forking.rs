@@ -22,21 +22,21 @@ pub struct ForkingCluster;
 impl Cluster for ForkingCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let consumer = picker.consumer()?;
+            let consumer = picker.consumer();
             let method = invocation.effective_method_name();
             let forks: i64 = consumer.method_number_or(&method, "forks", DEFAULT_FORKS);
             let timeout = invocation.options.timeout;
             let timeout = timeout.unwrap_or_else(|| consumer.method_timeout(&method));
 
-            let first = picker.pick(invocation, &[])?;
+            let first = picker.pick(invocation, &[]).await?;
             let wanted = usize::try_from(forks)
                 .ok()
                 .filter(|forks| *forks > 0)
                 .unwrap_or(first.candidate_count);
             let wanted = wanted.min(first.candidate_count).min(MAX_FORKS);
             let mut chosen = vec![first.endpoint];
-            while chosen.len() < wanted {
-                let next = picker.pick(invocation, &chosen)?.endpoint;
+            while chosen.len() < wanted && first.is_available {
+                let next = picker.pick(invocation, &chosen).await?.endpoint;
                 // No other provider is left, so the picker returned one that is already chosen.
                 if chosen.iter().any(|one| one.address() == next.address()) {
                     break;
@@ -45,12 +45,12 @@ impl Cluster for ForkingCluster {
             }
             let mut attempts: FuturesUnordered<_> = chosen
                 .iter()
-                .map(|endpoint| picker.attempt(endpoint, invocation))
+                .map(|endpoint| picker.attempt(endpoint.into(), invocation, &chosen))
                 .collect();
             let first_answer = async {
                 let mut last = None;
-                while let Some(outcome) = attempts.next().await {
-                    match outcome {
+                while let Some(attempt) = attempts.next().await {
+                    match attempt.outcome {
                         Err(error) if error.code() != RpcErrorCode::Business => last = Some(error),
                         response => return response,
                     }

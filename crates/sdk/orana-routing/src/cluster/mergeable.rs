@@ -7,7 +7,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesOrdered;
 use orana_core::{Invocation, ReplyFuture, RpcError, RpcErrorCode, RpcReply};
 
-use super::Cluster;
+use super::{Cluster, FailfastCluster};
 use crate::picker::Picker;
 
 /// Merges the results of one call to several groups.
@@ -42,33 +42,6 @@ impl MergeableCluster {
         MergeableCluster { mergers }
     }
 
-    async fn call_first_group(
-        &self,
-        invocation: &Invocation,
-        picker: Picker<'_>,
-        groups: &[String],
-    ) -> Result<RpcReply, RpcError> {
-        let mut last = None;
-        for group in groups {
-            let picker = picker.in_group(group);
-            let endpoint = match picker.pick(invocation, &[]) {
-                Ok(pick) => pick.endpoint,
-                Err(error) => {
-                    last = Some(error);
-                    continue;
-                }
-            };
-            if !endpoint.is_available() && group != groups.last().unwrap_or(group) {
-                continue;
-            }
-            match picker.attempt(&endpoint, invocation).await {
-                Err(error) if error.code() == RpcErrorCode::NoInvokerAfterFilter => last = Some(error),
-                outcome => return outcome,
-            }
-        }
-        Err(last.unwrap_or_else(|| no_provider_error(invocation)))
-    }
-
     async fn call_all_groups<'g>(
         &self,
         invocation: &Invocation,
@@ -78,8 +51,8 @@ impl MergeableCluster {
     ) -> Result<RpcReply, RpcError> {
         let one = |group: &'g String| async move {
             let picker = picker.in_group(group);
-            let endpoint = picker.pick(invocation, &[])?.endpoint;
-            picker.attempt(&endpoint, invocation).await
+            let picked = picker.pick(invocation, &[]).await?;
+            picker.attempt(picked, invocation, &[]).await.outcome
         };
         let mut attempts: FuturesOrdered<_> = groups.iter().map(one).collect();
         let mut replies = Vec::with_capacity(groups.len());
@@ -105,10 +78,6 @@ impl MergeableCluster {
     }
 }
 
-fn no_provider_error(invocation: &Invocation) -> RpcError {
-    RpcError::new(RpcErrorCode::NoInvokerAfterFilter, "no group has an available provider").with_invocation(invocation)
-}
-
 /// Values of `merger` that turn merging off.
 fn is_disabled(name: &str) -> bool {
     name.is_empty() || name == "false" || name == "0" || name.eq_ignore_ascii_case("null") || name == "N/A"
@@ -117,15 +86,16 @@ fn is_disabled(name: &str) -> bool {
 impl Cluster for MergeableCluster {
     fn execute<'a>(&'a self, invocation: &'a Invocation, picker: Picker<'a>) -> ReplyFuture<'a> {
         Box::pin(async move {
-            let consumer = picker.consumer()?;
+            let consumer = picker.consumer();
             let name = consumer
                 .method_parameter(&invocation.effective_method_name(), "merger")
                 .unwrap_or_default()
                 .trim();
-            let groups = picker.groups(invocation)?;
             if is_disabled(name) {
-                return self.call_first_group(invocation, picker, &groups).await;
+                // The picker keeps to the first group with an available provider.
+                return FailfastCluster.execute(invocation, picker).await;
             }
+            let groups = picker.groups(invocation).await?;
             let merger_name = Some(name).filter(|name| *name != "true" && *name != "default");
             let Some(merge) = self.mergers.get(merger_name) else {
                 let known = self.mergers.names().join(", ");

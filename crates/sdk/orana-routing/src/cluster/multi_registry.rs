@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use orana_core::{Invocation, Invoker, ReplyFuture, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{ConnectionState, Invocation, Invoker, ReplyFuture, RpcError, RpcErrorCode, ServiceUrl};
 
 /// A reference of one registry.
 pub struct RegistryReference {
@@ -16,9 +16,22 @@ pub struct RegistryReference {
     pub has_providers: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
-/// Returns `selected`, unless that registry lists no provider and another one does. A call must not fail with "none
-/// is registered" then.
+/// Returns `selected`, unless it has no available provider and another registry is about to have one, or it lists no
+/// provider and another one does. A call must not fail with "none is registered" then.
 pub(super) fn with_providers(registries: &[RegistryReference], selected: usize) -> usize {
+    if registries
+        .get(selected)
+        .is_some_and(|reference| reference.invoker.is_available())
+    {
+        return selected;
+    }
+    let is_promising = |reference: &RegistryReference| match reference.invoker.connection_state() {
+        ConnectionState::Connecting(_) => true,
+        ConnectionState::Open | ConnectionState::Down => reference.invoker.is_available(),
+    };
+    if let Some(promising) = registries.iter().position(is_promising) {
+        return promising;
+    }
     let has_providers = |reference: &RegistryReference| (reference.has_providers)();
     if registries.get(selected).is_some_and(has_providers) {
         return selected;

@@ -38,6 +38,8 @@ pub(super) struct ProviderSet {
     table: ProviderTable,
     /// Endpoints whose address is listed with another URL now. They are called until that URL has been tried.
     replaced: Vec<Arc<Endpoint>>,
+    /// While rules or metadata are being read: placeholders for the providers that the last complete list had in addition.
+    withdrawn: Option<Vec<Arc<Endpoint>>>,
     /// Why the first entry of the newest list that was skipped cannot be used.
     first_skipped: Option<Arc<str>>,
     /// The provider whose connection has failed last, and the reason.
@@ -57,6 +59,7 @@ impl ProviderSet {
             previous: PreviousList::default(),
             table: ProviderTable::default(),
             replaced: Vec::new(),
+            withdrawn: None,
             first_skipped: None,
             last_failure: None,
             cache: EndpointCache::default(),
@@ -124,6 +127,23 @@ impl ProviderSet {
         (open, skipped)
     }
 
+    /// Records whether the applied list is still being read. `last_complete` is the list from before that.
+    pub(super) fn set_being_read(&mut self, last_complete: Option<&[ServiceUrl]>) {
+        self.withdrawn = last_complete.map(|earlier| {
+            let listed: HashSet<&ServiceUrl> = self.providers.iter().flat_map(|list| list.iter()).collect();
+            let placeholder = |provider: &ServiceUrl| match self.check_entry(provider) {
+                EntryDecision::Usable(url) => Some(Arc::new(Endpoint::placeholder(provider.clone(), url))),
+                EntryDecision::Unchanged(_) | EntryDecision::Skipped(_) => None,
+            };
+            let withdrawn = earlier.iter().filter(|provider| !listed.contains(provider));
+            withdrawn.filter_map(placeholder).collect()
+        });
+    }
+
+    pub(super) fn is_being_read(&self) -> bool {
+        self.withdrawn.is_some()
+    }
+
     /// Applies a list without a usable entry. As in Dubbo, a rule that disables all providers does not stop the
     /// calls. Unlike there, only providers that are still registered stay in use.
     fn keep_registered(&mut self, providers: &[ServiceUrl]) {
@@ -188,8 +208,7 @@ impl ProviderSet {
                 };
                 self.table.set_state(index, scheduled);
                 self.last_failure = Some((url.clone(), format!("{}: {}", url.address(), error.message()).into()));
-                let was_last_hope = failures == 0 && self.table.all_tried() && !self.table.any_connected();
-                was_last_hope || !self.replaced.is_empty()
+                failures == 0
             }
         }
     }
@@ -209,7 +228,7 @@ impl ProviderSet {
         match self.state {
             DirectoryState::Waiting => false,
             DirectoryState::Listed => self.table.any_connected() || self.table.all_tried(),
-            DirectoryState::Unusable | DirectoryState::Forbidden | DirectoryState::Destroyed => true,
+            DirectoryState::Unusable | DirectoryState::Forbidden | DirectoryState::Destroyed => !self.is_being_read(),
         }
     }
 
@@ -242,14 +261,26 @@ impl ProviderSet {
         self.governance.configure(self.consumer.clone())
     }
 
-    /// What calls see, with the latest result of [`ProviderSet::build_list`].
-    pub(super) fn version(&self, list: Arc<EndpointList>) -> DirectoryVersion {
+    /// Builds the list for [`super::EndpointListGuard::expected`].
+    pub(super) fn build_expected_list(&self) -> Option<EndpointList> {
+        if !self.has_untried() && !self.is_being_read() {
+            return None;
+        }
+        let listed = self.previous.listed().filter_map(|index| self.table.expected(index));
+        let endpoints = listed.chain(self.withdrawn.iter().flatten()).cloned().collect();
+        Some(EndpointList::new(endpoints, self.table.len()))
+    }
+
+    /// What calls see, with the latest results of [`ProviderSet::build_list`] and [`ProviderSet::build_expected_list`].
+    pub(super) fn version(&self, list: Arc<EndpointList>, expected: Option<Arc<EndpointList>>) -> DirectoryVersion {
         DirectoryVersion {
             state: self.state(),
             consumer: self.consumer(),
             list,
             obstacle: self.obstacle(),
             routes: RouteCache::new(Arc::clone(&self.governance.routers)),
+            is_being_read: self.is_being_read(),
+            expected: expected.map(|list| Arc::new(self.version(list, None))),
         }
     }
 

@@ -2,7 +2,7 @@
 //! counts are kept up to date, so that a single change never scans the table.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ahash::HashMap;
 use orana_core::ServiceUrl;
@@ -30,6 +30,8 @@ pub(super) struct ProviderEntry {
     /// The URL that the provider registered.
     pub(super) original: ServiceUrl,
     pub(super) state: ProviderState,
+    /// Stands in for the provider during its first connection attempt.
+    placeholder: OnceLock<Arc<Endpoint>>,
     /// The last list that contained the provider.
     generation: u64,
 }
@@ -61,6 +63,16 @@ impl ProviderTable {
         match &self.get(index)?.state {
             ProviderState::Connected(endpoint) => Some(endpoint),
             ProviderState::Connecting { .. } | ProviderState::RetryScheduled { .. } => None,
+        }
+    }
+
+    /// Like [`ProviderTable::connected`], but with a placeholder during the first connection attempt.
+    pub(super) fn expected(&self, index: u32) -> Option<&Arc<Endpoint>> {
+        let entry = self.get(index)?;
+        let placeholder = || Arc::new(Endpoint::placeholder(entry.original.clone(), entry.url.clone()));
+        match entry.state {
+            ProviderState::Connecting { failures: 0 } => Some(entry.placeholder.get_or_init(placeholder)),
+            _ => self.connected(index),
         }
     }
 
@@ -117,6 +129,7 @@ impl ProviderTable {
                 url,
                 original,
                 state,
+                placeholder: OnceLock::new(),
                 generation: 0,
             });
         }
@@ -131,6 +144,7 @@ impl ProviderTable {
         self.remove_from_counts(index, &entry);
         self.add_to_counts(index, &entry.url, &state);
         entry.state = state;
+        entry.placeholder.take();
         if let Some(slot) = self.slots.get_mut(index as usize) {
             *slot = Some(entry);
         }
@@ -214,5 +228,6 @@ impl ProviderEntry {
             *endpoint = Arc::new(endpoint.with_original(original.clone()));
         }
         self.original = original.clone();
+        self.placeholder.take();
     }
 }

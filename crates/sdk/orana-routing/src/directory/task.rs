@@ -24,6 +24,7 @@ pub(super) async fn run(
     let mut skipped_log = SkippedEntryLog::default();
     let mut debounce = PublishDebounce::new(Instant::now());
     let mut list = Arc::new(provider_set.build_list());
+    let mut expected = None;
     let mut settle_at = None;
     loop {
         let (next_retry, publish_at) = (provider_set.next_retry(), debounce.due());
@@ -38,8 +39,9 @@ pub(super) async fn run(
                 let reconfigured = provider_set.set_governance(update.governance);
                 let Some(providers) = update.providers else { continue };
                 let is_new = provider_set.providers().is_none_or(|known| !Arc::ptr_eq(known, &providers));
-                if is_new || reconfigured {
+                if is_new || reconfigured || provider_set.is_being_read() != update.last_complete.is_some() {
                     let (open, skipped) = provider_set.apply_list(&providers);
+                    provider_set.set_being_read(update.last_complete.as_deref());
                     log_skipped(&skipped, skipped_log.should_warn(&skipped, Instant::now()), providers.len());
                     connects.retain(|url| provider_set.is_connecting(url));
                     connects.connect(open);
@@ -71,14 +73,15 @@ pub(super) async fn run(
         let changed = debounce.due().is_some_and(|due| due <= now);
         if changed {
             list = Arc::new(provider_set.build_list());
-            debounce.mark_published(list.endpoints().len(), now);
+            expected = provider_set.build_expected_list().map(Arc::new);
+            debounce.mark_published(expected.as_ref().unwrap_or(&list).endpoints().len(), now);
         }
         if !provider_set.is_settled() {
             // A call that finds the new list without a connection must see that it can wait.
             is_settled.send_if_modified(|known| std::mem::replace(known, false));
         }
         if changed || routers_changed {
-            published.publish(provider_set.version(Arc::clone(&list)));
+            published.publish(provider_set.version(Arc::clone(&list), expected.clone()));
         }
         let is_early = !*is_settled.borrow() && provider_set.is_settled() && provider_set.has_untried();
         settle_at = Some(settle_at.unwrap_or(now + SETTLE_TIME)).filter(|at| is_early && now < *at);

@@ -14,6 +14,7 @@ use crate::cluster_invoker::ClusterInvoker;
 use crate::endpoint::Endpoint;
 use crate::endpoint::tests::StubInvoker;
 use crate::load_balance::LoadBalancers;
+use crate::router::{RouterChain, TagRouter};
 
 /// Connects to every address except the unreachable ones, and tracks who holds a connection.
 #[derive(Default)]
@@ -228,6 +229,55 @@ async fn the_total_timeout_ends_the_wait_for_a_successor() {
     assert_eq!(error.code(), RpcErrorCode::Network, "{error}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_wait_is_bounded_in_time_and_in_the_number_of_calls() {
+    for (timeout, longest) in [(300, 300), (u32::MAX / 2, 5_000)] {
+        let directory = Arc::new(directory(
+            &Arc::default(),
+            &format!("consumer://me/i?timeout={timeout}"),
+        ));
+        directory.notify(urls(&["dubbo://h:1/i?latency=600000"]));
+        let (invoker, start) = (
+            Arc::new(invoker_of(&directory, "failfast")),
+            tokio::time::Instant::now(),
+        );
+        let mut calls = tokio::task::JoinSet::new();
+        for _ in 0..=crate::call_wait::MAX_WAITING_CALLS {
+            let invoker = Arc::clone(&invoker);
+            calls.spawn(async move { invoker.invoke(&call()).await.map_err(|_| start.elapsed().as_millis()) });
+        }
+        let waits = Vec::from_iter(calls.join_all().await.into_iter().map(Result::unwrap_err));
+        assert_eq!((waits[0], waits[1], waits[waits.len() - 1]), (0, longest, longest));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tag_falls_back_only_after_its_provider_has_failed_or_the_wait_has_ended() {
+    for (gray, reached, wait) in [
+        ("h:2/i?latency=200", "h:2", 200),
+        ("h:9/i?latency=200", "h:1", 200),
+        ("h:2/i?latency=3000", "h:1", 1_000),
+    ] {
+        let directory = replaced_by(&["dubbo://h:3/i"]).await;
+        directory.notify(urls(&["dubbo://h:1/i"]));
+        directory.set_governance(GovernanceRules {
+            routers: Arc::new(RouterChain::new(vec![Arc::new(TagRouter::new(None))])),
+            ..GovernanceRules::default()
+        });
+        settle().await;
+        let start = tokio::time::Instant::now();
+        directory.notify(urls(&["dubbo://h:1/i", &format!("dubbo://{gray}&dubbo.tag=gray")]));
+        tokio::task::yield_now().await;
+        let invoker = invoker_of(&directory, "failfast");
+        assert_eq!(invoker.invoke(&call()).await.unwrap().bytes(), "h:1");
+        assert!(start.elapsed().is_zero(), "a call without the tag has waited");
+        let mut tagged = call();
+        tagged.attachments.set("dubbo.tag", "gray");
+        assert_eq!(invoker.invoke(&tagged).await.unwrap().bytes(), reached);
+        assert_eq!(start.elapsed().as_millis(), wait, "{gray}");
+    }
+}
+
 fn invoker_of(directory: &Arc<Directory>, strategy: &str) -> ClusterInvoker {
     let context = ClusterContext {
         consumer: directory.consumer(),
@@ -322,7 +372,11 @@ async fn an_empty_registry_does_not_hide_the_cause_in_another_one() {
 #[tokio::test(start_paused = true)]
 async fn the_error_of_an_incomplete_list_says_what_is_awaited() {
     let directory = replaced_by(&[]).await;
-    directory.notify_partly(urls(&[]), Some("h:2 waits".into()));
+    let list = ProviderList {
+        awaited: Some("h:2 waits".into()),
+        ..ProviderList::default()
+    };
+    directory.update(list, None);
     let error = directory.list().err().unwrap();
     assert!(error.message().ends_with("h:2 waits"), "{error}");
 }

@@ -5,7 +5,8 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use arc_swap::{ArcSwap, Guard};
-use orana_core::ServiceUrl;
+use orana_core::{BoxFuture, ServiceUrl};
+use tokio::sync::watch;
 
 use super::DirectoryState;
 use crate::call::RoutingCall;
@@ -17,7 +18,11 @@ use crate::router::{ExplainStage, RouteReport};
 use crate::telemetry::DirectoryCounts;
 
 /// Holds the newest version. The directory task writes it, calls read it.
-pub(super) struct VersionCell(ArcSwap<DirectoryVersion>);
+pub(super) struct VersionCell {
+    current: ArcSwap<DirectoryVersion>,
+    /// Wakes the calls that wait for the next version.
+    changes: watch::Sender<()>,
+}
 
 /// One published version: all that a call reads.
 pub(super) struct DirectoryVersion {
@@ -29,6 +34,10 @@ pub(super) struct DirectoryVersion {
     pub(super) obstacle: Option<Arc<str>>,
     /// Cached routing results for `list`.
     pub(super) routes: RouteCache,
+    /// Whether rules or metadata are being read, after which the list may have other providers.
+    pub(super) is_being_read: bool,
+    /// See [`EndpointListGuard::expected`].
+    pub(super) expected: Option<Arc<DirectoryVersion>>,
 }
 
 /// Keeps one version of the endpoint list alive while it is read.
@@ -37,31 +46,41 @@ pub struct EndpointListGuard(pub(super) Guard<Arc<DirectoryVersion>>);
 impl VersionCell {
     /// Starts with an empty list in the state [`DirectoryState::Waiting`].
     pub(super) fn new(consumer: &ServiceUrl) -> VersionCell {
-        VersionCell(ArcSwap::from_pointee(DirectoryVersion::empty(
-            DirectoryState::Waiting,
-            consumer,
-        )))
+        VersionCell {
+            current: ArcSwap::from_pointee(DirectoryVersion::empty(DirectoryState::Waiting, consumer)),
+            changes: watch::Sender::new(()),
+        }
     }
 
     pub(super) fn load(&self) -> Guard<Arc<DirectoryVersion>> {
-        self.0.load()
+        self.current.load()
+    }
+
+    /// Completes when `known` is no longer the newest version.
+    pub(super) fn replaced(&self, known: &EndpointListGuard) -> BoxFuture<'static, ()> {
+        let mut changes = self.changes.subscribe();
+        if !Arc::ptr_eq(&known.0, &self.load()) {
+            changes.mark_changed();
+        }
+        // The sender is only dropped with the directory.
+        Box::pin(async move { changes.changed().await.unwrap_or_default() })
     }
 
     /// Publishes a version. Does nothing after [`VersionCell::destroy`], which does not wait for the
     /// task: the task may still be about to publish.
     pub(super) fn publish(&self, version: DirectoryVersion) {
         let version = Arc::new(version);
-        self.0.rcu(|current| match current.state {
+        self.current.rcu(|current| match current.state {
             DirectoryState::Destroyed => Arc::clone(current),
             _ => Arc::clone(&version),
         });
+        self.changes.send_replace(());
     }
 
     /// Drops the list for good.
     pub(super) fn destroy(&self) {
-        let consumer = self.0.load().consumer.clone();
-        self.0
-            .store(Arc::new(DirectoryVersion::empty(DirectoryState::Destroyed, &consumer)));
+        let consumer = self.load().consumer.clone();
+        self.publish(DirectoryVersion::empty(DirectoryState::Destroyed, &consumer));
     }
 }
 
@@ -89,6 +108,8 @@ impl DirectoryVersion {
             list: Arc::default(),
             obstacle: None,
             routes: RouteCache::default(),
+            is_being_read: false,
+            expected: None,
         }
     }
 }
@@ -97,6 +118,14 @@ impl EndpointListGuard {
     /// The consumer URL with overrides applied.
     pub fn consumer(&self) -> &ServiceUrl {
         &self.0.consumer
+    }
+
+    /// The list by which calls are routed during a change. It also has [placeholders](crate::Endpoint::placeholder) for the
+    /// providers whose first connection is being opened, and for those whose successors are still being read. `None` at
+    /// all other times.
+    pub(crate) fn expected(&self) -> Option<EndpointListGuard> {
+        let expected = self.0.expected.as_ref()?;
+        Some(EndpointListGuard(Guard::from_inner(Arc::clone(expected))))
     }
 
     /// Whether there are providers to call, but none of them has had a connection yet.

@@ -88,6 +88,15 @@ impl ConsumerRules {
         }
     }
 
+    /// Removes the rules of the providing application. They must not outlast it if those of the next one cannot be read.
+    pub(crate) fn forget_provider_rules(&mut self) {
+        self.tags = ActiveRule::default();
+        for kind in RuleDocumentKind::PROVIDER_KINDS {
+            self.conditions.remove(&kind);
+            self.unsupported.remove(&kind);
+        }
+    }
+
     /// The rule that selects registrations.
     pub(crate) fn migration(&self) -> Option<&MigrationRule> {
         self.migration.rule()

@@ -1,9 +1,9 @@
 //! Feeds provider lists and rules into the directory of one reference, for as long as the reference
 //! exists.
 //!
-//! One task receives all changes. Rules reach the directory before the providers to which they apply:
+//! One task receives all changes. Rules reach the directory together with the providers to which they apply:
 //! the documents of the providing application are read, with a timeout, before its first list is
-//! published.
+//! published. Calls that have no other provider wait meanwhile.
 
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
@@ -12,7 +12,7 @@ use futures_util::stream::{self, BoxStream, SelectAll, StreamExt};
 use orana_core::{Category, ServiceKey, ServiceUrl};
 use orana_discovery::config_center::ConfigCenter;
 use orana_discovery::{Notification, Subscription};
-use orana_routing::Directory;
+use orana_routing::{Directory, ProviderList};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::consumer_rules::ConsumerRules;
@@ -84,6 +84,10 @@ impl DirectoryUpdater {
             notifications.push(notifications_of(registry, subscription));
         }
         self.update_directory().await;
+        self.follow(notifications)
+    }
+
+    fn follow(mut self, mut notifications: NotificationStream) -> AbortOnDropHandle<()> {
         AbortOnDropHandle::new(tokio::spawn(async move {
             loop {
                 tokio::select! {
@@ -111,53 +115,69 @@ impl DirectoryUpdater {
         let providers = self.registries.providers(self.rules.migration(), &self.service);
         // A registry that has never responded must not keep providers that the others have removed.
         let providers = providers.or_else(|| self.published.as_ref().map(|_| Arc::default()));
-        if let Some(providers) = &providers {
-            self.watch_provider_documents(providers).await;
-        }
+        let has_new_application = self
+            .watch_provider_documents(providers.as_deref().unwrap_or_default())
+            .await;
         let Some(directory) = self.directory.upgrade() else {
             return false;
         };
-        self.apply_registry_rules();
-        // The directory waits for the first notification about providers.
-        if let Some(providers) = providers {
-            if let Some(metrics) = self.observer.metrics() {
-                metrics.record_notification(&self.service, providers.len());
-                metrics.record_skipped(&self.service, self.registries.skipped());
+        // Rebuilding many rules whenever a provider comes or goes would delay calls.
+        let has_new_rules = self.apply_registry_rules() || has_new_application;
+        let Some(providers) = providers else {
+            // The directory waits for the first notification about providers.
+            if has_new_rules {
+                self.publish_rules();
             }
-            self.published = Some(Arc::clone(&providers));
-            directory.notify_partly(providers, self.registries.awaited());
+            return true;
+        };
+        if let Some(metrics) = self.observer.metrics() {
+            metrics.record_notification(&self.service, providers.len());
+            metrics.record_skipped(&self.service, self.registries.skipped());
         }
+        self.published = Some(Arc::clone(&providers));
+        let list = ProviderList {
+            providers,
+            awaited: self.registries.awaited(),
+            is_being_read: self.registries.is_being_read(),
+        };
+        directory.update(list, has_new_rules.then(|| self.rules.governance()));
         true
     }
 
-    /// Subscribes to the documents of the providing application if it has changed.
-    async fn watch_provider_documents(&mut self, providers: &[ServiceUrl]) {
+    /// Subscribes to the documents of the providing application if it has changed, and returns whether it has.
+    async fn watch_provider_documents(&mut self, providers: &[ServiceUrl]) -> bool {
         let application = providers.first().and_then(|first| first.parameter("application"));
         let Some(application) = application.filter(|application| !application.is_empty()) else {
-            return;
+            return false;
         };
         if self.provider_application.as_deref() == Some(application) {
-            return;
+            return false;
         }
         self.provider_application = Some(application.into());
         self.withdraw_removed(providers, application);
+        self.rules.forget_provider_rules();
         self.provider_changes = self.subscribe(&RuleDocumentKind::PROVIDER_KINDS, application).await;
-        self.publish_rules();
+        true
     }
 
     /// Stops calling providers that are no longer listed. New providers must wait for the rules of `application`.
     fn withdraw_removed(&self, providers: &[ServiceUrl], application: &str) {
-        let (Some(published), Some(directory)) = (&self.published, self.directory.upgrade()) else {
+        let Some(directory) = self.directory.upgrade() else {
             return;
         };
-        let registered: HashSet<_> = providers.iter().map(ServiceUrl::provider_id).collect();
-        let remaining = published.iter().filter(|url| registered.contains(&url.provider_id()));
+        let registered: HashSet<_> = providers.iter().collect();
+        let published = self.published.iter().flat_map(|list| list.iter());
         let awaited = format!("new providers wait until the rules of their application `{application}` are read");
-        directory.notify_partly(remaining.cloned().collect(), Some(awaited.into()));
+        let list = ProviderList {
+            providers: published.filter(|url| registered.contains(url)).cloned().collect(),
+            awaited: Some(awaited.into()),
+            is_being_read: true,
+        };
+        directory.update(list, None);
     }
 
-    /// Applies the rules that registries list as URLs.
-    fn apply_registry_rules(&mut self) {
+    /// Applies the rules that registries list as URLs, and returns whether they have changed.
+    fn apply_registry_rules(&mut self) -> bool {
         let mut changed = false;
         for category in [Category::Configurators, Category::Routers] {
             let list = self.registries.rules(category);
@@ -166,10 +186,7 @@ impl DirectoryUpdater {
                 self.warn(notes);
             }
         }
-        // Rebuilding many rules whenever a provider comes or goes would delay calls.
-        if changed {
-            self.publish_rules();
-        }
+        changed
     }
 
     /// Subscribes to these documents, applies their current content, and returns a stream of changes.
@@ -221,3 +238,6 @@ pub(crate) fn notifications_of(
     };
     stream::unfold(subscription, next).boxed()
 }
+
+#[cfg(test)]
+mod tests;

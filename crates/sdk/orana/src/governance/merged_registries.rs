@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use orana_core::rule::{MigrationRule, MigrationSettings};
 use orana_core::{Category, ServiceKey, ServiceUrl};
-use orana_discovery::Notification;
+use orana_discovery::{Freshness, Notification};
 
 use super::migration::{RegistrationKind, effective_settings, used_kinds};
 
@@ -63,6 +63,18 @@ impl MergedRegistries {
         }
         let is_unknown = notifications().any(|notification| list(notification, Category::Providers).is_none());
         is_unknown.then(|| "one of the registries has not sent its list yet".into())
+    }
+
+    /// Whether the metadata of an instance is being read. A registry that is unreachable would never report the end of that.
+    pub(crate) fn is_being_read(&self) -> bool {
+        let notifications = self
+            .registries
+            .iter()
+            .filter_map(|(_, notification)| notification.as_ref());
+        let fresh = notifications.filter(|notification| notification.freshness == Freshness::Fresh);
+        fresh
+            .flat_map(|notification| &notification.services)
+            .any(|lists| lists.skipped.is_being_read)
     }
 
     /// Whether providers can have two kinds of registrations.
@@ -148,7 +160,7 @@ fn list(notification: &Option<Arc<Notification>>, category: Category) -> Option<
 #[cfg(test)]
 mod tests {
     use orana_core::rule::MigrationStep;
-    use orana_discovery::{CategoryList, Freshness, ListStatus, ServiceLists, SkippedEntries};
+    use orana_discovery::{CategoryList, ListStatus, ServiceLists, SkippedEntries};
 
     use super::*;
 

@@ -7,17 +7,18 @@ use std::time::Duration;
 
 use ahash::AHashMap;
 use orana_core::{
-    BoxFuture, Connector, Invocation, Invoker, MethodKind, RpcError, RpcErrorCode, RpcReply, ServiceKey, ServiceUrl,
-    ValueEncoding,
+    BoxFuture, ConnectionState, Connector, Invocation, Invoker, MethodKind, RpcError, RpcErrorCode, RpcReply,
+    ServiceKey, ServiceUrl, ValueEncoding,
 };
 use orana_wire::dubbo::frame::DEFAULT_MAX_BODY_BYTES;
 use parking_lot::Mutex;
+use tokio::time::timeout_at;
 
 use super::dubbo_connection::DubboConnection;
 use super::exchange::{TimeBudget, call_provider};
 use super::prepared_method::PreparedMethod;
-use super::provider_connection::network_error;
-use super::reconnect::{ConnectionOptions, ReconnectingConnection};
+use super::provider_connection::{ProviderConnection, network_error};
+use super::reconnect::{self, ConnectionOptions, ReconnectingConnection};
 use crate::method_cache::MethodCache;
 use crate::provider_tls::{ProviderTls, check_plain_text};
 
@@ -210,7 +211,7 @@ impl DubboConnector {
             return connections;
         }
         let connections: Arc<[ReconnectingConnection]> = (0..key.count)
-            .map(|_| ReconnectingConnection::new(key.options.clone(), self.tls.clone()))
+            .map(|_| reconnect::start(key.options.clone(), self.tls.clone()))
             .collect();
         open.insert(key, Arc::downgrade(&connections));
         connections
@@ -226,7 +227,7 @@ impl Connector for DubboConnector {
             if !lazy {
                 for connection in &*connections {
                     connection
-                        .wait_connected()
+                        .connect()
                         .await
                         .map_err(|error| error.with_subject(subject(url)).with_address(&address))?;
                 }
@@ -240,13 +241,17 @@ impl Connector for DubboConnector {
         let address = Arc::clone(&options.address);
         let key = self.connection_key(url, options);
         let connections = self.connections.lock().get(&key).and_then(Weak::upgrade)?;
-        let all_up = connections.iter().all(ReconnectingConnection::is_available);
+        let all_up = connections.iter().all(is_available);
         all_up.then(|| DubboInvoker::create(connections, address, url))
     }
 
     fn supports(&self, protocol: &str) -> bool {
         protocol == "dubbo"
     }
+}
+
+fn is_available(connection: &ReconnectingConnection) -> bool {
+    connection.is_available(ProviderConnection::is_available)
 }
 
 /// The service in errors.
@@ -269,7 +274,17 @@ impl Invoker for DubboInvoker {
     }
 
     fn is_available(&self) -> bool {
-        self.connections.iter().any(ReconnectingConnection::is_available)
+        self.connections.iter().any(is_available)
+    }
+
+    fn connection_state(&self) -> ConnectionState {
+        let states = self.connections.iter().map(ReconnectingConnection::connection_state);
+        let best = states.min_by_key(|state| match state {
+            ConnectionState::Open => 0,
+            ConnectionState::Connecting(_) => 1,
+            ConnectionState::Down => 2,
+        });
+        best.unwrap_or(ConnectionState::Down)
     }
 }
 
@@ -293,10 +308,15 @@ impl DubboInvoker {
         let prepared = self
             .methods
             .get_or_prepare(invocation.method(), &invocation.effective_method_name());
+        let slot = self.next_connection().ok_or_else(|| network_error("not connected"))?;
+        let connection = slot.for_call(&invocation.options, prepared.timeout).await?;
         let budget = TimeBudget::new(&invocation.options, prepared.timeout)?;
-        let connection = self.next_connection().ok_or_else(|| network_error("not connected"))?;
-        let connection = connection.connection(budget.deadline).await?;
-        call_provider(&connection, &prepared, invocation, budget, self.max_callbacks).await
+        let outcome = call_provider(&connection, &prepared, invocation, budget, self.max_callbacks).await;
+        if outcome.as_ref().is_err_and(RpcError::is_unsent) {
+            // The task of the connection is just recording its end, on which the next step of the call depends.
+            let _ = Box::pin(timeout_at(budget.deadline, slot.closed(&connection))).await;
+        }
+        outcome
     }
 
     /// Selects the connection of the next call in round-robin order. Unavailable connections are used only if
@@ -309,7 +329,8 @@ impl DubboInvoker {
         };
         let connections =
             || (0..count).filter_map(move |offset| self.connections.get(start.wrapping_add(offset) % count));
-        let available = connections().find(|connection| count == 1 || connection.is_available());
-        available.or_else(|| connections().next())
+        let available = connections().find(|connection| count == 1 || is_available(connection));
+        let open = || connections().find(|connection| matches!(connection.connection_state(), ConnectionState::Open));
+        available.or_else(open).or_else(|| connections().next())
     }
 }

@@ -91,7 +91,7 @@ impl RequestSender<'_> {
                 let length = u32::try_from(length).unwrap_or(u32::MAX);
                 return Err(oversized_error(length, self.max_payload));
             }
-            Err(WriteRejected::Closed) => return Err(network_error("the connection was closed")),
+            Err(WriteRejected::Closed) => return Err(network_error("the connection was closed").with_unsent(true)),
             Err(WriteRejected::Full) => {
                 let message = format!("the peer does not read: {} bytes are unsent", self.writer.len());
                 return Err(RpcError::new(RpcErrorCode::LimitExceeded, message));

@@ -143,7 +143,7 @@ impl PendingRequests {
         let mut slots = self.slots.lock();
         let slots = &mut *slots;
         if let Some(reason) = &slots.closed {
-            return Err(reason.clone());
+            return Err(reason.clone().with_unsent(true));
         }
         if slots.waiting >= self.limit {
             return Err(full());

@@ -54,6 +54,8 @@ pub(super) struct ProviderConnection {
     suspect: AtomicBool,
     /// The provider has sent a message.
     message_received: AtomicBool,
+    /// The provider has responded to a call.
+    response_received: AtomicBool,
     /// The provider still has to respond to a call, see [`ProbeState::NeedsResponse`].
     response_required: AtomicBool,
     /// The connection was given up because the provider sent messages but no responses.
@@ -105,6 +107,7 @@ impl ProviderConnection {
             read_only: AtomicBool::new(false),
             suspect: AtomicBool::new(suspect),
             message_received: AtomicBool::new(false),
+            response_received: AtomicBool::new(false),
             response_required: AtomicBool::new(probe_state == ProbeState::NeedsResponse),
             unresponsive: AtomicBool::new(false),
             listeners,
@@ -148,6 +151,11 @@ impl ProviderConnection {
     /// Whether the provider has sent a valid message.
     pub(super) fn has_received_message(&self) -> bool {
         self.message_received.load(Ordering::Relaxed)
+    }
+
+    /// Whether the provider has responded to a call.
+    pub(super) fn has_responded(&self) -> bool {
+        self.response_received.load(Ordering::Relaxed)
     }
 
     /// Whether the provider responds to calls, or nothing contradicts it.
@@ -201,6 +209,7 @@ impl ProviderConnectionTask {
                 }
                 if counts.known > 0 {
                     is_message = true;
+                    self.connection.response_received.store(true, Ordering::Relaxed);
                     self.connection.response_required.store(false, Ordering::Relaxed);
                 }
                 self.wakers.drain(..).for_each(Waker::wake);

@@ -10,13 +10,13 @@ use h2::{Ping, PingPong};
 use orana_core::{Backoff, RpcError, RpcErrorCode};
 use orana_tls::TlsClientStream;
 use tokio::net::TcpStream;
-use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::error::Elapsed;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::either::Either;
 
 use super::batched_socket::BatchedSocket;
+use crate::connection_slot::{ConnectionEnd, ConnectionSlot, STABLE_TIME, SlotOwner};
 use crate::dubbo::ClientOptions;
 use crate::provider_tls::{ProviderTls, rejected_after_handshake};
 
@@ -27,33 +27,12 @@ type ClientSocket = BatchedSocket<Either<TcpStream, Box<TlsClientStream>>>;
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// A port that rejects plain text ends the connection within this time.
-const REJECTION_TIME: Duration = Duration::from_secs(1);
-
 /// Bytes that the provider may send before a call reads them, for one response and for the connection.
 const STREAM_WINDOW: u32 = 1 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
 
 /// A connection that is open or being opened. Dropping it closes the connection.
-#[derive(Debug)]
-pub(super) struct TripleChannel {
-    /// Dropping the receiver ends the task that owns the sender.
-    state: watch::Receiver<ChannelState>,
-    /// The number of the attempt that is requested without delay: for the first call of a lazy channel, and
-    /// after the provider has said that it closes the present connection.
-    requested: watch::Sender<u64>,
-    lazy: bool,
-}
-
-#[derive(Clone, Debug, Default)]
-struct ChannelState {
-    /// Sends requests, while there is a connection.
-    sender: Option<SendRequest<Bytes>>,
-    /// Number of finished attempts.
-    attempts: u64,
-    /// Why there is no connection.
-    reason: Option<RpcError>,
-}
+pub(super) type TripleChannel = SlotOwner<SendRequest<Bytes>>;
 
 /// A connection whose task has not started yet.
 struct OpenConnection {
@@ -62,151 +41,57 @@ struct OpenConnection {
     pings: Option<PingPong>,
 }
 
-impl TripleChannel {
-    /// Starts connecting to `address`, unless the channel is lazy.
-    pub(super) fn new(
-        address: Arc<str>,
-        lazy: bool,
-        options: ClientOptions,
-        tls: Option<ProviderTls>,
-    ) -> TripleChannel {
-        let (sender, state) = watch::channel(ChannelState::default());
-        let (requested, requests) = watch::channel(0);
-        tokio::spawn(connect_loop(address, lazy, options, tls, sender, requests));
-        TripleChannel { state, requested, lazy }
-    }
-
-    /// Whether a call is likely to succeed. True for an unused lazy channel.
-    pub(super) fn is_available(&self) -> bool {
-        let state = self.state.borrow();
-        state.sender.is_some() || (self.lazy && state.attempts == 0)
-    }
-
-    /// The sender of the open connection. Waits until `deadline` while the first attempt is under way.
-    pub(super) async fn sender(&self, deadline: Instant) -> Result<SendRequest<Bytes>, RpcError> {
-        let mut state = self.state.clone();
-        {
-            let state = state.borrow();
-            match (&state.sender, &state.reason) {
-                (Some(sender), _) => return Ok(sender.clone()),
-                (None, Some(reason)) => return Err(reason.clone()),
-                (None, None) => self.request_attempt(state.attempts),
-            }
-        }
-        let ended = |state: &ChannelState| state.sender.is_some() || state.reason.is_some();
-        match timeout_at(deadline, state.wait_for(ended)).await {
-            Ok(Ok(state)) => match (&state.sender, &state.reason) {
-                (Some(sender), _) => Ok(sender.clone()),
-                (None, Some(reason)) => Err(reason.clone()),
-                (None, None) => Err(network_error("not connected")),
-            },
-            Ok(Err(_)) => Err(network_error("the connection was dropped")),
-            Err(_) => Err(network_error("no connection within the timeout of the call")),
-        }
-    }
-
-    /// Requests another attempt after `ended` finished attempts.
-    fn request_attempt(&self, ended: u64) {
-        self.requested
-            .send_modify(|requested| *requested = (*requested).max(ended + 1));
-    }
-
-    /// Waits for another connection than the one that no longer accepts requests.
-    pub(super) async fn replace(&self, deadline: Instant) -> Result<SendRequest<Bytes>, RpcError> {
-        let mut state = self.state.clone();
-        let attempts = state.borrow().attempts;
-        self.request_attempt(attempts);
-        // Without an answer in time, the present state decides.
-        let _ = timeout_at(deadline, state.wait_for(|state| state.attempts > attempts)).await;
-        self.sender(deadline).await
-    }
+/// Starts connecting to `address`, unless the channel is lazy.
+pub(super) fn start(address: Arc<str>, lazy: bool, options: ClientOptions, tls: Option<ProviderTls>) -> TripleChannel {
+    SlotOwner::spawn(lazy, |slot| async move {
+        slot.while_in_use(connect_loop(&address, &options, tls.as_ref(), &slot))
+            .await;
+    })
 }
 
-/// Waits until an attempt after the first `ended` ones is requested.
-async fn attempt_requested(requests: &mut watch::Receiver<u64>, ended: u64) {
-    if requests.wait_for(|requested| *requested > ended).await.is_err() {
-        // The owner is gone, which the caller notices by itself.
-        std::future::pending().await
-    }
-}
-
-/// Connects and reconnects until all owners are dropped.
+/// Connects and reconnects until it is dropped.
 async fn connect_loop(
-    address: Arc<str>,
-    lazy: bool,
-    options: ClientOptions,
-    tls: Option<ProviderTls>,
-    state: watch::Sender<ChannelState>,
-    mut requests: watch::Receiver<u64>,
+    address: &str,
+    options: &ClientOptions,
+    tls: Option<&ProviderTls>,
+    slot: &ConnectionSlot<SendRequest<Bytes>>,
 ) {
-    if lazy {
-        tokio::select! {
-            () = state.closed() => return,
-            () = attempt_requested(&mut requests, 0) => {}
-        }
-    }
+    slot.attempt_requested().await;
     // Connections that no longer accept requests finish their calls.
     let mut connections = JoinSet::new();
     let mut backoff = Backoff::new(RETRY_DELAY, MAX_RETRY_DELAY);
-    let mut attempts = 0;
     loop {
-        let connected = tokio::select! {
-            () = state.closed() => return,
-            connected = connect(&address, &options, tls.as_ref()) => connected,
-        };
-        attempts += 1;
-        match connected {
+        match connect(address, options, tls).await {
             Ok((sender, open)) => {
-                tracing::debug!(address = &*address, "connected");
-                let connected_at = Instant::now();
-                let interval = options.heartbeat_interval;
-                let current = connections.spawn(drive(open, interval)).id();
-                state.send_modify(|state| {
-                    state.sender = Some(sender);
-                    state.attempts = attempts;
-                    state.reason = None;
-                });
-                let reason = loop {
-                    tokio::select! {
-                        () = state.closed() => return,
-                        () = attempt_requested(&mut requests, attempts) => break network_error("the provider closes the connection"),
-                        Some(ended) = connections.join_next_with_id() => match ended {
-                            Ok((id, reason)) if id == current => break reason,
-                            Err(error) if error.id() == current => break network_error("the connection task failed"),
-                            _ => {}
-                        },
+                tracing::debug!(address, "connected");
+                let (sender, connected_at) = (Arc::new(sender), Instant::now());
+                let current = connections.spawn(drive(open, options.heartbeat_interval)).id();
+                slot.finish_attempt(Ok(Arc::clone(&sender)));
+                let ended = async {
+                    loop {
+                        match connections.join_next_with_id().await {
+                            Some(Ok((id, ended))) if id == current => break ended,
+                            Some(_) => {}
+                            None => break (ConnectionEnd::Failed, network_error("the connection task failed")),
+                        }
                     }
                 };
-                let reason = if tls.is_none() && connected_at.elapsed() < REJECTION_TIME {
-                    network_error(format!(
-                        "{}; it ended at once, so the provider may require TLS",
-                        reason.message()
-                    ))
-                    .with_source(reason)
-                } else {
-                    reason
-                };
-                tracing::debug!(address = &*address, %reason, "connection lost");
-                state.send_modify(|state| {
-                    state.sender = None;
-                    state.reason = Some(reason);
-                });
-                // A port with another protocol accepts each connection and closes it at once.
-                if connected_at.elapsed() >= MAX_RETRY_DELAY {
+                tokio::select! {
+                    (end, reason) = ended => {
+                        tracing::debug!(address, %reason, "connection lost");
+                        slot.close(&sender, end, reason);
+                    }
+                    // Only a call notices GOAWAY, while other calls keep the connection open.
+                    () = slot.closed(&sender) => {}
+                }
+                if slot.is_connecting() || connected_at.elapsed() >= STABLE_TIME {
                     backoff.reset();
                     continue;
                 }
             }
-            Err(reason) => state.send_modify(|state| {
-                state.attempts = attempts;
-                state.reason = Some(reason);
-            }),
+            Err(reason) => slot.finish_attempt(Err(reason)),
         }
-        tokio::select! {
-            () = state.closed() => return,
-            () = sleep(backoff.next_delay()) => {}
-            () = attempt_requested(&mut requests, attempts) => {}
-        }
+        let _ = timeout(backoff.next_delay(), slot.attempt_requested()).await;
     }
 }
 
@@ -239,32 +124,36 @@ async fn connect(
             connection,
             socket: socket.clone(),
         };
-        if tls.is_some() {
-            open.wait_until_accepted().await?;
-        }
+        open.wait_until_accepted().await.map_err(|reason| match tls {
+            Some(_) => rejected_after_handshake(reason),
+            None => network_error(format!(
+                "the connection ended at once ({reason}), so the provider may require TLS or be stopping"
+            )),
+        })?;
         Ok::<_, RpcError>((sender, open))
     };
     timeout(limit, start_http2).await.map_err(timed_out)?
 }
 
 impl OpenConnection {
-    /// Waits for the answer to a ping, which shows that the provider accepts the certificate of this consumer.
-    async fn wait_until_accepted(&mut self) -> Result<(), RpcError> {
+    /// Waits for the answer to a ping. It shows that a process has accepted the connection and the certificate of this
+    /// consumer, and it follows the peer's limit for concurrent streams. A call that is sent earlier could be lost.
+    async fn wait_until_accepted(&mut self) -> Result<(), String> {
         let Some(pings) = &mut self.pings else {
             return Ok(());
         };
         tokio::select! {
             ended = self.socket.drive(&mut self.connection) => Err(match ended {
-                Ok(()) => rejected_after_handshake("closed"),
-                Err(error) => rejected_after_handshake(error),
+                Ok(()) => "closed".to_owned(),
+                Err(error) => error.to_string(),
             }),
-            answered = pings.ping(Ping::opaque()) => answered.map(drop).map_err(rejected_after_handshake),
+            answered = pings.ping(Ping::opaque()) => answered.map(drop).map_err(|error| error.to_string()),
         }
     }
 }
 
 /// Drives a connection until it ends, and returns the reason.
-async fn drive(open: OpenConnection, heartbeat: Duration) -> RpcError {
+async fn drive(open: OpenConnection, heartbeat: Duration) -> (ConnectionEnd, RpcError) {
     let OpenConnection {
         connection,
         socket,
@@ -272,10 +161,20 @@ async fn drive(open: OpenConnection, heartbeat: Duration) -> RpcError {
     } = open;
     tokio::select! {
         ended = socket.drive(connection) => match ended {
-            Ok(()) => network_error("the provider closed the connection"),
-            Err(error) => network_error(format!("the connection broke: {error}")).with_source(error),
+            Ok(()) => (ConnectionEnd::ClosedByPeer, network_error("the provider closed the connection")),
+            Err(error) => (end_of(&error), network_error(format!("the connection broke: {error}")).with_source(error)),
         },
-        () = provider_gone(pings, heartbeat) => network_error("the provider does not respond to pings"),
+        () = provider_gone(pings, heartbeat) => {
+            (ConnectionEnd::Failed, network_error("the provider does not respond to pings"))
+        }
+    }
+}
+
+/// An error that this side raises means that the peer has violated the protocol.
+pub(super) fn end_of(error: &h2::Error) -> ConnectionEnd {
+    match error.is_remote() || error.is_io() {
+        true => ConnectionEnd::ClosedByPeer,
+        false => ConnectionEnd::Failed,
     }
 }
 

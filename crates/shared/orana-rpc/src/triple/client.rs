@@ -8,7 +8,7 @@ use ahash::AHashMap;
 use orana_core::{BoxFuture, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
 use parking_lot::Mutex;
 
-use super::channel::TripleChannel;
+use super::channel::{self, TripleChannel};
 use super::compression::MessageEncoding;
 use super::invoker::TripleInvoker;
 use crate::dubbo::ClientOptions;
@@ -66,7 +66,7 @@ impl TripleConnector {
             },
             ..self.options.clone()
         };
-        let channel = Arc::new(TripleChannel::new(
+        let channel = Arc::new(channel::start(
             Arc::clone(address),
             url.flag_or("lazy", false),
             options,
@@ -119,9 +119,7 @@ impl Connector for TripleConnector {
         Box::pin(async move {
             let invoker = self.invoker(url)?;
             if !url.flag_or("lazy", false) {
-                // With TLS, an attempt has three steps.
-                let deadline = tokio::time::Instant::now() + self.options.connect_timeout * 3;
-                let connected = invoker.channel.sender(deadline).await;
+                let connected = invoker.channel.connect().await;
                 connected.map_err(|error| invoker.complete(error, None))?;
             }
             Ok(invoker as Arc<dyn Invoker>)
@@ -130,7 +128,7 @@ impl Connector for TripleConnector {
 
     fn connect_if_open(&self, url: &ServiceUrl) -> Option<Arc<dyn Invoker>> {
         let invoker = self.invoker(url).ok()?;
-        invoker.channel.is_available().then_some(invoker as Arc<dyn Invoker>)
+        invoker.is_available().then_some(invoker as Arc<dyn Invoker>)
     }
 
     fn supports(&self, protocol: &str) -> bool {

@@ -4,12 +4,13 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use h2::client::ResponseFuture;
+use futures_util::FutureExt;
+use h2::client::{ResponseFuture, SendRequest};
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, Method, Request, Response, Uri, Version};
 use orana_core::{
-    BoxFuture, Invocation, Invoker, MessageStream, MethodKind, RpcError, RpcErrorCode, RpcReply, ServiceMethod,
-    ServiceUrl, StreamAttachments, ValueEncoding,
+    BoxFuture, ConnectionState, Invocation, Invoker, MessageStream, MethodKind, RpcError, RpcErrorCode, RpcReply,
+    ServiceMethod, ServiceUrl, StreamAttachments, ValueEncoding,
 };
 use orana_wire::dubbo::ParameterDescriptor;
 use orana_wire::triple;
@@ -17,7 +18,7 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::arguments::split_arguments;
-use super::channel::TripleChannel;
+use super::channel::{TripleChannel, end_of};
 use super::client::DEFAULT_PORT;
 use super::compression::MessageEncoding;
 use super::incoming_messages::stream_error;
@@ -72,7 +73,11 @@ impl Invoker for TripleInvoker {
     }
 
     fn is_available(&self) -> bool {
-        self.channel.is_available()
+        self.channel.is_available(|_| true)
+    }
+
+    fn connection_state(&self) -> ConnectionState {
+        self.channel.connection_state()
     }
 }
 
@@ -98,11 +103,12 @@ impl TripleInvoker {
             MethodKind::Unary => prepared.timeout,
             _ => Duration::MAX,
         };
+        let sender = self.channel.for_call(&invocation.options, configured).await?;
         let budget = TimeBudget::new(&invocation.options, configured)?;
         let exchange = async {
             match kind.has_request_stream() {
-                true => self.send_stream(&prepared, invocation, budget).await,
-                false => self.send_arguments(&prepared, invocation, budget).await,
+                true => self.send_stream(&sender, &prepared, invocation, budget).await,
+                false => self.send_arguments(&sender, &prepared, invocation, budget).await,
             }
         };
         match timeout_at(budget.deadline, exchange).await {
@@ -126,10 +132,10 @@ impl TripleInvoker {
         }
     }
 
-    /// Calls a method with plain arguments. Repeats the request if the provider has closed the connection
-    /// without reading it.
+    /// Calls a method with plain arguments.
     async fn send_arguments(
         &self,
+        sender: &Arc<SendRequest<Bytes>>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
@@ -140,32 +146,28 @@ impl TripleInvoker {
             ValueEncoding::Protobuf => format.encode(arguments.bytes().clone())?,
             ValueEncoding::Hessian => format.encode_arguments(split_arguments(arguments)?)?,
         };
-        let mut sender = self.channel.sender(budget.deadline).await?;
-        let mut is_repeated = false;
-        loop {
-            let mut is_opened = false;
-            let sent = async {
-                let mut ready = sender.ready().await?;
-                let head = self.request_head(prepared, invocation, budget);
-                let (response, mut stream) = ready.send_request(head, false)?;
-                is_opened = true;
-                send_only_message(&mut stream, message.clone(), true, self.max_wait, None).await?;
-                response.await
-            };
-            let error = match sent.await {
-                Ok(response) => return self.read_response(response, invocation, budget).await,
-                Err(error) => error,
-            };
-            let is_unread = match is_opened {
-                true => is_rejected(&error),
-                false => is_connection_error(&error),
-            };
-            if is_repeated || !is_unread {
-                return Err(stream_error(error));
-            }
-            is_repeated = true;
-            sender = self.channel.replace(budget.deadline).await?;
+        let (mut response, mut stream) = self.open_stream(sender, prepared, invocation, budget).await?;
+        let head = match send_only_message(&mut stream, message, true, self.max_wait, None).await {
+            Ok(()) => response.await,
+            // Only the response tells why the peer has ended the stream.
+            Err(error) => (&mut response).now_or_never().unwrap_or(Err(error)),
+        };
+        drop(stream);
+        match head {
+            Ok(head) => self.read_response(head, invocation, budget).await,
+            Err(error) if is_rejected(&error) => Err(self.unsent_error(sender, error)),
+            Err(error) => Err(stream_error(error)),
         }
+    }
+
+    /// The error for a request that the peer has not processed. It ends the use of a connection that accepts no more.
+    fn unsent_error(&self, sender: &Arc<SendRequest<Bytes>>, error: h2::Error) -> RpcError {
+        let end = is_connection_error(&error).then(|| end_of(&error));
+        let error = stream_error(error);
+        if let Some(end) = end {
+            self.channel.close(sender, end, error.clone());
+        }
+        error.with_unsent(true)
     }
 
     async fn read_response(
@@ -174,6 +176,7 @@ impl TripleInvoker {
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<RpcReply, RpcError> {
+        self.channel.note_response();
         let reader = ResponseReader::new(response, invocation.arguments().encoding(), self.max_payload)?;
         match invocation.method().kind.has_response_stream() {
             false => reader.only_message().await,
@@ -187,11 +190,12 @@ impl TripleInvoker {
     /// have got a message, and some callers send messages only when they have the reply.
     async fn send_stream(
         &self,
+        sender: &Arc<SendRequest<Bytes>>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<RpcReply, RpcError> {
-        let (response, stream) = self.open_stream(prepared, invocation, budget).await?;
+        let (response, stream) = self.open_stream(sender, prepared, invocation, budget).await?;
         let messages = invocation.arguments().messages().unwrap_or_else(|| {
             let message = "the method takes a stream of messages, not arguments";
             Err(RpcError::new(RpcErrorCode::Validation, message))
@@ -203,6 +207,7 @@ impl TripleInvoker {
         }
         let received = async {
             let response = response.await.map_err(stream_error)?;
+            self.channel.note_response();
             let reader = ResponseReader::new(response, invocation.arguments().encoding(), self.max_payload)?;
             reader.only_message().await
         };
@@ -212,22 +217,19 @@ impl TripleInvoker {
     /// Sends the head of a request.
     async fn open_stream(
         &self,
+        sender: &Arc<SendRequest<Bytes>>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<(ResponseFuture, SendStream<Bytes>), RpcError> {
-        let open = async |sender: h2::client::SendRequest<Bytes>| {
-            let mut ready = sender.ready().await?;
+        let open = async {
+            let mut ready = SendRequest::clone(sender).ready().await?;
             ready.send_request(self.request_head(prepared, invocation, budget), false)
         };
-        match open(self.channel.sender(budget.deadline).await?).await {
-            Ok(opened) => Ok(opened),
-            Err(error) if is_connection_error(&error) => {
-                let sender = self.channel.replace(budget.deadline).await?;
-                open(sender).await.map_err(stream_error)
-            }
-            Err(error) => Err(stream_error(error)),
-        }
+        open.await.map_err(|error| match is_connection_error(&error) {
+            true => self.unsent_error(sender, error),
+            false => stream_error(error),
+        })
     }
 
     fn response_stream(
@@ -243,8 +245,11 @@ impl TripleInvoker {
         let limit = self.max_payload;
         let collected = StreamAttachments::default();
         let state = (source, sending, collected.clone());
+        // A provider leaves the registry before it ends its streams, and this invoker is dropped then.
+        let channel = Arc::clone(&self.channel);
         let messages = futures_util::stream::try_unfold(state, move |(mut source, sending, collected)| {
             let (method, address) = (Arc::clone(&method), Arc::clone(&address));
+            let channel = Arc::clone(&channel);
             async move {
                 let next = timeout_at(budget.deadline, source.next(encoding, limit, &collected)).await;
                 let next = next.unwrap_or_else(|_| {
@@ -252,7 +257,10 @@ impl TripleInvoker {
                     Err(RpcError::new(RpcErrorCode::Timeout, message))
                 });
                 match next {
-                    Ok(Some(message)) => Ok(Some((message, (source, sending, collected)))),
+                    Ok(Some(message)) => {
+                        channel.note_response();
+                        Ok(Some((message, (source, sending, collected))))
+                    }
                     Ok(None) => Ok(None),
                     Err(error) => {
                         let error = match &sending {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use orana_core::{CallOptions, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
+use orana_core::{CallOptions, ConnectionState, Connector, Invoker, RpcError, RpcErrorCode, ServiceUrl};
 use orana_rpc::dubbo::ServerOptions;
 use orana_rpc::triple::TripleConnector;
 use orana_rpc::{decode_reply, generic_invocation, reply_attachments};
@@ -192,4 +192,29 @@ async fn finished_calls_do_not_count_against_the_limit_of_a_busy_connection() {
         });
     }
     callers.join_all().await;
+}
+
+#[tokio::test]
+async fn a_peer_that_closes_each_connection_without_serving_counts_as_down() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let accepted = Arc::new(std::sync::Mutex::new(Vec::new()));
+    let times = Arc::clone(&accepted);
+    tokio::spawn(async move {
+        loop {
+            let mut connection = h2::server::handshake(listener.accept().await.unwrap().0).await.unwrap();
+            times.lock().unwrap().push(Instant::now());
+            // The consumer's ping is answered meanwhile.
+            let _ = tokio::time::timeout(Duration::from_millis(20), connection.accept()).await;
+            connection.graceful_shutdown();
+            while connection.accept().await.is_some() {}
+        }
+    });
+    let invoker = connect(port, "").await.unwrap();
+    let is_down = || matches!(invoker.connection_state(), ConnectionState::Down);
+    shop::until("it is down", is_down).await;
+    shop::until("it has connected six times", || accepted.lock().unwrap().len() >= 6).await;
+    let accepted = accepted.lock().unwrap();
+    // Only the first reconnect has no delay. The others are 0.1, 0.2, 0.4 and 0.8 seconds.
+    assert!(accepted[5] - accepted[0] >= Duration::from_millis(1400));
 }

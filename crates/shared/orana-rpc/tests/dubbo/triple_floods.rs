@@ -212,12 +212,17 @@ async fn a_caller_that_reads_gets_more_responses_at_once_than_the_limit_holds() 
     }
 }
 
-/// The type and the flags of the next frame.
+/// The type and the flags of the next frame. A PING is answered.
 async fn read_frame(socket: &mut TcpStream) -> std::io::Result<(u8, u8)> {
     let mut head = [0; 9];
     socket.read_exact(&mut head).await?;
     let length = u32::from_be_bytes([0, head[0], head[1], head[2]]);
-    socket.read_exact(&mut vec![0; length as usize]).await?;
+    let mut payload = vec![0; length as usize];
+    socket.read_exact(&mut payload).await?;
+    if (head[3], head[4]) == (6, 0) {
+        socket.write_all(b"\0\0\x08\x06\x01\0\0\0\0").await?;
+        socket.write_all(&payload).await?;
+    }
     Ok((head[3], head[4]))
 }
 

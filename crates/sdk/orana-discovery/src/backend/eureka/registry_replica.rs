@@ -139,6 +139,7 @@ impl RegistryReplica {
         let mut skipped = SkippedEntries {
             count: self.decode_errors.count,
             first: self.decode_errors.first.clone(),
+            is_being_read: false,
         };
         for (_, member) in self.fleet.iter() {
             let of_member = &member.value.skipped;

@@ -60,6 +60,7 @@ impl FromHessian for DecodedUrls {
             skipped: SkippedEntries {
                 count: list.skipped,
                 first: first.map(|(index, error)| format!("entry {} of the list: {error}", index + 1).into()),
+                is_being_read: false,
             },
         })
     }
