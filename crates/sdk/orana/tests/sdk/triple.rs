@@ -200,3 +200,34 @@ async fn calls_that_fail_at_once_leave_the_thread_to_other_tasks() -> Result<()>
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_stream_outlasts_the_registration_of_its_stopping_provider() {
+    let application = Application::new("bank").registry("memory://stopping-bank:1").unwrap();
+    let provider = application
+        .provider()
+        .listen("tri://127.0.0.1:0")
+        .stop_limit(WAIT_LIMIT);
+    let provider = provider
+        .export(BankService::new(SlowBank::default()))
+        .start()
+        .await
+        .unwrap();
+    let bank = application.consumer().refer::<BankClient>().await.unwrap();
+    let (amounts, receiver) = tokio::sync::mpsc::channel(1);
+    let requests = futures_util::stream::unfold(receiver, |mut receiver| async move {
+        Some((Ok(receiver.recv().await?), receiver))
+    });
+    let mut doubled = std::pin::pin!(bank.double(requests).await.unwrap());
+    amounts.send(1).await.unwrap();
+    assert_eq!(doubled.next().await.unwrap().unwrap(), 2);
+
+    let stopping = tokio::spawn(provider.stop());
+    // Longer than the provider keeps its port open.
+    tokio::time::sleep(Duration::from_millis(1_500)).await;
+    amounts.send(2).await.unwrap();
+    assert_eq!(doubled.next().await.unwrap().unwrap(), 4);
+    drop(amounts);
+    assert!(doubled.next().await.is_none());
+    assert_eq!(stopping.await.unwrap().unfinished, 0);
+}

@@ -31,6 +31,10 @@ const ACCEPT_BACKLOG: u32 = 1024;
 /// Interval of checks during the shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
+/// During the shutdown: the time in which HTTP callers can learn from the registry that the provider leaves. That is safer
+/// than GOAWAY, which fails the call of a Java consumer that has picked this provider and has not sent the call yet.
+const REGISTRY_TIME: Duration = Duration::from_secs(1);
+
 /// A connection without a first byte for this time has a consumer with `dubbo://`.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -99,6 +103,8 @@ pub(crate) struct ServerState {
     /// The open connections, by the id of the caller's connection.
     connections: Mutex<AHashMap<u64, Weak<dyn ServerConnectionControl>>>,
     draining: AtomicBool,
+    /// Set when the listener is closed, so that a caller that is sent away cannot come back.
+    is_port_closed: AtomicBool,
     /// Time of the last warning about a slow consumer.
     slow_consumer_log: Mutex<LogThrottle>,
     /// Time of the last warning about a failed handshake.
@@ -252,11 +258,12 @@ impl RpcServer {
     /// Shuts down without losing calls, within `limit` if possible.
     ///
     /// The server tells all consumers to stop sending calls, serves running and late calls, and closes the
-    /// connections after a quiet period. It also waits for partially received requests.
+    /// connections after a quiet period. It also waits for partially received requests. After one second it closes its
+    /// port, and tells each HTTP caller that still sends requests to open no more on its connection.
     ///
     /// Unregister the services before.
     pub async fn stop(self, limit: Duration) -> ShutdownReport {
-        let end = Instant::now() + limit;
+        let (end, close_port_at) = (Instant::now() + limit, Instant::now() + REGISTRY_TIME.min(limit / 2));
         self.announce(true);
         let shared = &self.shared;
         let mut arrivals = shared.requests_received.load(Ordering::Relaxed);
@@ -269,6 +276,9 @@ impl RpcServer {
             }
             if self.connections() == 0 || last_request.elapsed() >= shared.options.quiet_period {
                 break;
+            }
+            if Instant::now() >= close_port_at {
+                shared.stop_accepting.notify_one();
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -314,6 +324,12 @@ impl ServerState {
         if self.draining.load(Ordering::Acquire) {
             handle.send_read_only(true);
         }
+    }
+
+    /// Whether an HTTP connection ends after the request that has just arrived. Connections without new requests are left
+    /// alone, because Java consumers end their streams 10 seconds after GOAWAY.
+    pub(crate) fn sends_callers_away(&self) -> bool {
+        self.is_port_closed.load(Ordering::Acquire)
     }
 
     /// The number of running calls and partially received requests.
@@ -406,6 +422,7 @@ async fn accept_loop(listener: TcpListener, shared: Arc<ServerState>, tls: Optio
         }
     }
     drop(listener);
+    shared.is_port_closed.store(true, Ordering::Release);
     while connections.join_next().await.is_some() {}
 }
 

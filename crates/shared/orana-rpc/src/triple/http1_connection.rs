@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use http::{Request, Response, StatusCode};
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Either, Full, Limited, StreamBody};
 use hyper::body::{Frame, Incoming};
 use hyper::service::service_fn;
@@ -38,7 +39,13 @@ pub(crate) async fn serve_http1(shared: Arc<ServerState>, socket: AcceptedStream
     let service = service_fn(|request| {
         let shared = Arc::clone(&shared);
         async move {
-            Ok::<_, Infallible>(serve_request(&shared, peer, request).await.map(|body| match body {
+            let mut response = serve_request(&shared, peer, request).await;
+            if shared.sends_callers_away() {
+                response
+                    .headers_mut()
+                    .insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, Infallible>(response.map(|body| match body {
                 JsonBody::Complete(json) => Either::Left(Full::new(json)),
                 JsonBody::Events(events) => Either::Right(StreamBody::new(events.map(|event| event.map(Frame::data)))),
             }))

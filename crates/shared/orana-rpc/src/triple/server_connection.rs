@@ -31,7 +31,7 @@ pub(crate) struct HttpConnectionControl {
 }
 
 impl ServerConnectionControl for HttpConnectionControl {
-    /// HTTP has no such message. Callers learn from the registry that the provider leaves.
+    /// HTTP has no such message. Callers learn from the registry that the provider leaves, or else from GOAWAY.
     fn send_read_only(&self, _read_only: bool) {}
 
     fn close(&self) {
@@ -112,6 +112,9 @@ pub(crate) async fn serve_connection(shared: Arc<ServerState>, socket: AcceptedS
                 Some((mut request, respond)) => {
                     if let Some(name) = &certificate_name {
                         request.extensions_mut().insert(name.clone());
+                    }
+                    if shared.sends_callers_away() {
+                        connection.close_gracefully();
                     }
                     let arriving = ArrivingRequest::new(&shared);
                     let send_budget = Arc::clone(&send_budget);
