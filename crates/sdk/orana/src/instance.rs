@@ -15,6 +15,8 @@
 //! [`Application::instances`]: crate::Application::instances
 //! [`Application::register_instance`]: crate::Application::register_instance
 
+#[cfg(any(feature = "reqwest", feature = "tower"))]
+mod avoided;
 #[cfg(feature = "tower")]
 mod balanced_client;
 #[cfg(feature = "axum")]

@@ -2,7 +2,9 @@
 
 use std::collections::{HashMap, HashSet};
 use std::convert::Infallible;
+use std::error::Error;
 use std::fmt;
+use std::io;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
@@ -11,6 +13,7 @@ use http::uri::PathAndQuery;
 use http::{Request, Uri};
 use orana_core::BoxFuture;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use tower::{BoxError, Service, ServiceExt};
 
 use super::{InstanceWatch, NoInstanceError, ServiceInstance};
@@ -23,7 +26,8 @@ use super::{InstanceWatch, NoInstanceError, ServiceInstance};
 /// [gRPC port](ServiceInstance::grpc_url).
 ///
 /// The service is always ready: a request waits for the client of its own instance. Without an instance, it fails
-/// at once with a [`NoInstanceError`]. A failed request is not sent again.
+/// at once with a [`NoInstanceError`]. A failed request is not sent again, but an instance that has refused
+/// a connection or timed out on it is avoided for 5 seconds, unless all are.
 pub struct BalancedClient<S> {
     instances: InstanceWatch,
     clients: Arc<Mutex<ClientPool<S>>>,
@@ -76,8 +80,8 @@ impl InstanceWatch {
 }
 
 impl<S: Clone> BalancedClient<S> {
-    /// Addresses the request to an instance, and returns the client of that instance.
-    fn route<B>(&self, request: &mut Request<B>) -> Result<S, BoxError> {
+    /// Addresses the request to an instance, and returns that instance with its client.
+    fn route<B>(&self, request: &mut Request<B>) -> Result<(ServiceInstance, S), BoxError> {
         let content_type = request.headers().get(CONTENT_TYPE);
         let is_grpc = content_type.is_some_and(|text| text.as_bytes().starts_with(b"application/grpc"));
         let mut pool = self.clients.lock();
@@ -93,7 +97,7 @@ impl<S: Clone> BalancedClient<S> {
                 instance.service()
             )
         })?;
-        pool.client(key, instance)
+        Ok((instance.clone(), pool.client(key, instance)?))
     }
 }
 
@@ -111,10 +115,18 @@ where
     }
 
     fn call(&mut self, mut request: Request<B>) -> Self::Future {
-        let client = self.route(&mut request);
+        let (routed, instances) = (self.route(&mut request), self.instances.clone());
         Box::pin(async move {
-            let client = client?;
-            client.oneshot(request).await.map_err(Into::into)
+            let (instance, client) = routed?;
+            let response = client.oneshot(request).await.map_err(Into::<BoxError>::into);
+            match &response {
+                Ok(_) => instances.avoided.remove(&instance),
+                Err(error) if is_unreachable(&**error) => {
+                    instances.avoided.add(&instance, &instances.current(), Instant::now());
+                }
+                Err(_) => {}
+            }
+            response
         })
     }
 }
@@ -164,6 +176,19 @@ impl ClientKey {
     }
 }
 
+/// Whether an error of any client comes from a connection that could not be opened.
+fn is_unreachable(error: &(dyn Error + 'static)) -> bool {
+    use io::ErrorKind::{ConnectionRefused, HostUnreachable, NetworkUnreachable, TimedOut};
+    let causes = std::iter::successors(Some(error), |&error| error.source());
+    let mut kinds = causes.filter_map(|cause| cause.downcast_ref().map(io::Error::kind));
+    kinds.any(|kind| {
+        matches!(
+            kind,
+            ConnectionRefused | HostUnreachable | NetworkUnreachable | TimedOut
+        )
+    })
+}
+
 /// Keeps the path and the query of `uri`.
 fn with_origin(uri: &Uri, origin: &str) -> Result<Uri, http::Error> {
     let mut parts = origin.parse::<Uri>()?.into_parts();
@@ -210,7 +235,7 @@ mod tests {
         let connect =
             move |_: &ServiceInstance| Ok::<_, Infallible>(Arc::new(connects.fetch_add(1, Ordering::Relaxed)));
         let client = instances.balance_with(connect);
-        let route = || client.route(&mut Request::new(())).unwrap();
+        let route = || client.route(&mut Request::new(())).unwrap().1;
 
         let of_first = route();
         list_only(first.with_weight(2.0));

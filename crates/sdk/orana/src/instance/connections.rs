@@ -14,8 +14,9 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::serve::Listener;
-use futures_util::FutureExt;
-use http::Request;
+use futures_util::{FutureExt, TryFutureExt};
+use http::header::CONNECTION;
+use http::{HeaderValue, Request, Version};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -35,6 +36,9 @@ use super::connection_shares::{ConnectionId, ConnectionShares};
 const HEAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// HTTP/2 connections may be idle for good, so pings find the peers that have vanished.
 const PING_INTERVAL: Duration = Duration::from_secs(60);
+/// Before a server closes an idle connection, the caller gets this time for another request, whose response announces the
+/// close. A request that crosses an unannounced close is lost.
+const LINGER_TIME: Duration = Duration::from_millis(300);
 
 /// The open connections of a server. Dropping the set closes them at once.
 #[derive(Default)]
@@ -101,13 +105,21 @@ where
     let service = service_fn(|mut request: Request<Incoming>| {
         has_request.store(true, Ordering::Relaxed);
         request.extensions_mut().insert(ConnectInfo(peer));
-        router.clone().oneshot(request)
+        let (is_http1, closing) = (request.version() < Version::HTTP_2, closing.clone());
+        router.clone().oneshot(request).map_ok(move |mut response| {
+            if is_http1 && closing.is_cancelled() {
+                let headers = response.headers_mut();
+                // An upgrade has this header already.
+                headers.entry(CONNECTION).or_insert(HeaderValue::from_static("close"));
+            }
+            response
+        })
     });
     let builder = connection_builder();
     let mut connection = pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
     // hyper's own limit ends with the preface of HTTP/2.
     let mut first_head_limit = pin!(sleep(HEAD_TIMEOUT));
-    let mut is_closing = false;
+    let mut lingered = pin!(closing.cancelled().then(|()| sleep(LINGER_TIME)).fuse());
     loop {
         tokio::select! {
             result = connection.as_mut() => {
@@ -123,10 +135,7 @@ where
                     return;
                 }
             }
-            () = closing.cancelled(), if !is_closing => {
-                is_closing = true;
-                connection.as_mut().graceful_shutdown();
-            }
+            () = &mut lingered => connection.as_mut().graceful_shutdown(),
         }
     }
 }

@@ -1,21 +1,26 @@
 //! Lets reqwest call services by name, as Spring's `@LoadBalanced` does for its clients.
 
+use std::collections::HashSet;
+use std::error::Error as _;
 use std::fmt;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::Extensions;
 use indexmap::IndexMap;
 use parking_lot::Mutex;
 use reqwest::{Request, Response, Url};
 use reqwest_middleware::{ClientBuilder, ClientWithMiddleware, Error, Middleware, Next};
+use tokio::time::Instant;
 
 use super::{InstanceWatch, ServiceInstance};
 use crate::{Application, SetupError};
 
 /// A gateway may take names from its callers, so the watches must be bounded.
 const MAX_WATCHED_SERVICES: usize = 1024;
-/// The instances that one request tries.
-const MAX_ATTEMPTS: usize = 3;
+/// After this time, a request that cannot connect tries no further instance.
+const MAX_CONNECT_TIME: Duration = Duration::from_secs(10);
 
 /// A reqwest client that calls services by name, from [`Application::http_client`]. Cheap to clone.
 pub type HttpClient = ClientWithMiddleware;
@@ -29,8 +34,8 @@ pub type HttpClient = ClientWithMiddleware;
 /// | `lb://Stock.v2/items`, for a name with dots or capitals | an instance of `Stock.v2` |
 /// | any other | its own host |
 ///
-/// If an instance accepts no connection, the request goes to another one, up to three in all. It has not been sent then, so
-/// this is safe for every method. A request with a streamed body is tried once. Without an instance, the request fails with
+/// If an instance accepts no connection, the request goes on to the others, for up to 10 seconds. It has not been sent then,
+/// so this is safe for every method. That instance is avoided for 5 seconds, unless all are. A request with a streamed body is tried once. Without an instance, the request fails with
 /// a [`NoInstanceError`](super::NoInstanceError) inside [`Error::Middleware`].
 #[derive(Clone)]
 pub struct LoadBalancerMiddleware {
@@ -89,22 +94,50 @@ impl Middleware for LoadBalancerMiddleware {
             return next.run(request, extensions).await;
         };
         let instances = self.instances(service).await.map_err(Error::middleware)?;
-        let mut instance = instances.choose().map_err(Error::middleware)?;
-        let mut tried = Vec::new();
+        let mut instance = instances
+            .choose_from(&instances.current())
+            .map_err(Error::middleware)?
+            .clone();
+        let end = Instant::now() + MAX_CONNECT_TIME;
+        let mut tried = HashSet::new();
         loop {
             let copy = request.try_clone();
             *request.url_mut() = url_at(&instance, request.url())?;
             let response = next.clone().run(request, extensions).await;
-            if !matches!(&response, Err(Error::Reqwest(error)) if error.is_connect()) {
-                return response;
+            match &response {
+                Err(Error::Reqwest(error)) if is_unsent(error, &instance) => {}
+                Err(_) => return response,
+                Ok(_) => {
+                    instances.avoided.remove(&instance);
+                    return response;
+                }
             }
-            tried.push(instance);
-            let other = instances.choose_except(&tried).filter(|_| tried.len() < MAX_ATTEMPTS);
-            let Some(retry) = copy.zip(other) else {
+            let (listed, now) = (instances.current(), Instant::now());
+            instances.avoided.add(&instance, &listed, now);
+            tried.insert(instance.address());
+            let others = listed.iter().filter(|other| !tried.contains(&other.address()));
+            // This must not move the position of the watch, or the failing instance would get more than its share.
+            let other = instances.avoided.choose(others, fastrand::f64(), now);
+            let Some((copy, other)) = copy.zip(other).filter(|_| now < end) else {
                 return response;
             };
-            (request, instance) = retry;
+            (request, instance) = (copy, other.clone());
         }
+    }
+}
+
+/// Whether the connection to `instance` has failed. reqwest reports the same error, with the same URL, if the instance has
+/// answered with a redirect to an unreachable host. Only the debug form of the cause names the address that has failed.
+fn is_unsent(error: &reqwest::Error, instance: &ServiceInstance) -> bool {
+    if !error.is_connect() {
+        return false;
+    }
+    let cause = format!("{:?}", error.source());
+    let failed = cause.split(", ").find_map(|part| part.parse::<SocketAddr>().ok());
+    let own_ip = instance.host().parse::<IpAddr>().ok();
+    match failed {
+        Some(failed) => failed.port() == instance.port() && own_ip.is_none_or(|ip| ip == failed.ip()),
+        None => own_ip.is_none() || !error.is_dns(),
     }
 }
 

@@ -24,6 +24,9 @@ pub struct InstanceWatch {
     pub(super) lists: watch::Receiver<KnownInstances>,
     /// The place of the next choice on the circle.
     position: Arc<AtomicU64>,
+    /// Shared by the clients of this watch.
+    #[cfg(any(feature = "reqwest", feature = "tower"))]
+    pub(super) avoided: Arc<super::avoided::AvoidedInstances>,
     #[cfg(feature = "tower")]
     pub(super) changes: super::discover::ChangeStream,
 }
@@ -35,6 +38,8 @@ impl InstanceWatch {
             lists,
             // Otherwise the first calls of all processes would go to one instance.
             position: Arc::new(AtomicU64::new(fastrand::u64(..))),
+            #[cfg(any(feature = "reqwest", feature = "tower"))]
+            avoided: Arc::default(),
             #[cfg(feature = "tower")]
             changes: super::discover::ChangeStream::default(),
         }
@@ -68,31 +73,35 @@ impl InstanceWatch {
     /// # Errors
     /// There is no instance, or all have the weight 0.
     pub fn choose(&self) -> Result<ServiceInstance, NoInstanceError> {
-        self.choose_from(&self.current()).cloned()
+        let instances = self.current();
+        let chosen = instance_at(instances.iter(), self.next_fraction());
+        chosen.cloned().ok_or_else(|| self.no_instance(&instances))
     }
 
-    #[cfg(feature = "reqwest")]
-    pub(super) fn choose_except(&self, tried: &[ServiceInstance]) -> Option<ServiceInstance> {
-        let mut others = self.current().to_vec();
-        others.retain(|other| tried.iter().all(|one| one.address() != other.address()));
-        // A retry must not move the position, or the failing instance would get more than its share of first attempts.
-        instance_at(&others, fastrand::f64()).cloned()
-    }
-
+    /// Like [`InstanceWatch::choose`], for a client that reports to [`InstanceWatch::avoided`].
+    #[cfg(any(feature = "reqwest", feature = "tower"))]
     pub(super) fn choose_from<'a>(
         &self,
         instances: &'a [ServiceInstance],
     ) -> Result<&'a ServiceInstance, NoInstanceError> {
-        let position = self.position.fetch_add(GOLDEN_STEP, Ordering::Relaxed);
-        let fraction = position as f64 / u64::MAX as f64;
-        instance_at(instances, fraction).ok_or_else(|| NoInstanceError {
+        let now = tokio::time::Instant::now();
+        let chosen = self.avoided.choose(instances.iter(), self.next_fraction(), now);
+        chosen.ok_or_else(|| self.no_instance(instances))
+    }
+
+    fn next_fraction(&self) -> f64 {
+        self.position.fetch_add(GOLDEN_STEP, Ordering::Relaxed) as f64 / u64::MAX as f64
+    }
+
+    fn no_instance(&self, instances: &[ServiceInstance]) -> NoInstanceError {
+        NoInstanceError {
             service: Arc::clone(&self.service),
             reason: match instances {
                 [] if self.lists.borrow().is_known => NoInstanceReason::NotListed,
                 [] => NoInstanceReason::NoAnswer,
                 _ => NoInstanceReason::ZeroWeight,
             },
-        })
+        }
     }
 
     /// A watch of the service `shop`, and the sender of its lists.
@@ -128,11 +137,14 @@ pub(super) async fn next_list(lists: &mut watch::Receiver<KnownInstances>) -> Ar
 }
 
 /// The instance at `fraction`, from 0 to 1, of a line on which each one is as long as its weight.
-fn instance_at(instances: &[ServiceInstance], fraction: f64) -> Option<&ServiceInstance> {
-    let total: f64 = instances.iter().map(ServiceInstance::weight).sum();
+pub(super) fn instance_at<'a>(
+    instances: impl Iterator<Item = &'a ServiceInstance> + Clone,
+    fraction: f64,
+) -> Option<&'a ServiceInstance> {
+    let total: f64 = instances.clone().map(ServiceInstance::weight).sum();
     let mut rest = fraction * total;
     let mut chosen = None;
-    for instance in instances.iter().filter(|instance| instance.weight() > 0.0) {
+    for instance in instances.filter(|instance| instance.weight() > 0.0) {
         chosen = Some(instance);
         rest -= instance.weight();
         if rest < 0.0 {
@@ -159,7 +171,11 @@ mod tests {
     fn the_weight_zero_is_not_chosen_at_either_end_of_the_line() {
         let instances = with_weights(&[0.0, 1.0, 0.0, 3.0, 0.0]);
         for (fraction, port) in [(0.0, 1), (0.24, 1), (0.25, 3), (1.0, 3)] {
-            assert_eq!(instance_at(&instances, fraction).unwrap().port(), port, "{fraction}");
+            assert_eq!(
+                instance_at(instances.iter(), fraction).unwrap().port(),
+                port,
+                "{fraction}"
+            );
         }
     }
 
