@@ -38,7 +38,7 @@ pub(crate) fn reject_remote(provider: &Instance) -> ApiResult<()> {
     )))
 }
 
-/// `weight_unit` is the weight in the catalog that the client of the instance calls 1.
+/// `weight_unit` is the weight in the catalog that operators call 1.
 pub(crate) fn setting_change(request: &ChangeInstance, weight_unit: f64) -> ApiResult<SettingChange> {
     let weight = request.weight.map(|weight| weight * weight_unit);
     if weight.is_some_and(|weight| !(0.0..=MAX_WEIGHT).contains(&weight)) {
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_weight_is_in_the_unit_of_the_client() {
+    fn a_weight_is_in_the_unit_of_the_instance() {
         for (weight, unit, expected) in [
             (2.5, 100.0, Some(250.0)),
             (50.0, 1.0, Some(50.0)),

@@ -240,13 +240,14 @@ impl Instance {
         record
     }
 
-    /// The weight in the catalog that the clients of this instance call 1.
+    /// The weight in the catalog that operators call 1. That is the default of a plain instance in every protocol, and of an
+    /// application in Nacos. Dubbo's default is 100.
     pub fn weight_unit(&self) -> f64 {
         let primary = self.primary();
-        if primary.origin == Some(ClientProtocol::Nacos) && primary.kind != InstanceKind::DubboProvider {
-            NACOS_WEIGHT_UNIT
-        } else {
-            1.0
+        match primary.kind {
+            InstanceKind::Plain => DEFAULT_WEIGHT,
+            InstanceKind::DubboApplication if primary.origin == Some(ClientProtocol::Nacos) => NACOS_WEIGHT_UNIT,
+            InstanceKind::DubboApplication | InstanceKind::DubboProvider => 1.0,
         }
     }
 

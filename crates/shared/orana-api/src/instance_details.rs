@@ -28,7 +28,7 @@ pub struct GetInstance {
 }
 endpoint!(GetInstance => InstanceDetails, GET "/v1/services/{id}/instances/{address}", Query, path(id, address));
 
-/// One instance. Weights are in the unit of its client.
+/// One instance. The default weight is 1 for a plain HTTP instance, and 100 for a Dubbo provider.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct InstanceDetails {
@@ -59,6 +59,8 @@ pub struct InstanceDetails {
     pub check: Option<HealthCheck>,
     /// The weight that its client has registered.
     pub registered_weight: f64,
+    /// The weight of such an instance if its client registers none.
+    pub default_weight: f64,
     /// Whether consumers may call it: it is serving, suspect, or a Dubbo provider with `weight=0` in its URL.
     pub may_be_called: bool,
     /// The number of the other instances that are serving. If protocols differ, this is the lowest number.

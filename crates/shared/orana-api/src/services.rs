@@ -399,7 +399,7 @@ pub struct ChangeInstance {
     pub group: Option<String>,
     /// Whether the instance may serve calls.
     pub enabled: Option<bool>,
-    /// Its weight, in the unit of its client.
+    /// Its weight. The default is 1 for a plain HTTP instance.
     pub weight: Option<f64>,
     /// Values that override or add to the registered metadata. `null` removes the override of a key.
     pub metadata: Option<std::collections::BTreeMap<String, Option<String>>>,

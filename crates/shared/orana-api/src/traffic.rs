@@ -70,7 +70,7 @@ pub struct CallerGroup {
 pub struct InstanceShare {
     /// `HOST:PORT`.
     pub address: String,
-    /// The weight that consumers use, in the unit of its client.
+    /// The weight that consumers use, in the same unit as the weight of the instance.
     pub weight: f64,
     /// Its part of the calls, from 0 to 1, if all consumers call equally often and by weight.
     pub share: f64,

@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use orana::Application;
 use orana_api::drains::{EndDrain, GetDrain, StartDrain};
 use orana_api::services::ChangeInstance;
+use orana_tests::clients::admin_client::AdminClient;
 use orana_tests::clients::protocol_clients::ProtocolClients;
 use orana_tests::scenario::eventually;
 use orana_tests::servers::protocol_cluster::ProtocolCluster;
@@ -84,11 +85,7 @@ fn callers_follow_a_weight_that_an_operator_changes() {
             metadata: Some(BTreeMap::from([("weight".to_owned(), Some("1".to_owned()))])),
             ..ChangeInstance::default()
         };
-        for (scheme, change) in [
-            ("nacos", to_one(1.0)),
-            ("orana", to_one(100.0)),
-            ("eureka", by_metadata),
-        ] {
+        for (scheme, change) in [("nacos", to_one(1.0)), ("orana", to_one(1.0)), ("eureka", by_metadata)] {
             let name = format!("shop-{scheme}");
             let app = Application::new(&name).registry(&registry(operator.ports, scheme))?;
             let light = AxumShop::start(&runtime, &app, |server| server)?;
@@ -104,6 +101,29 @@ fn callers_follow_a_weight_that_an_operator_changes() {
 
             let equal = [(light.port, 50), (heavy.port, 50)];
             eventually(WAIT_LIMIT, || ensure_shares(&runtime, &shop, &equal)).context(scheme)?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(basic)]
+fn an_operators_weight_means_the_same_in_each_registry() {
+    run_scenario("http-instances-weight-unit", 0, |scenario| {
+        let cluster = ProtocolCluster::start(scenario, 1, &[])?;
+        let runtime = Runtime::new()?;
+        for scheme in SCHEMES {
+            let name = format!("shop-{scheme}");
+            let app = Application::new(&name).registry(&registry(cluster.ports[0], scheme))?;
+            let light = AxumShop::start(&runtime, &app, |server| server)?;
+            let heavy = AxumShop::start(&runtime, &app, |server| server)?;
+            let shop = runtime.block_on(app.instances(&name))?;
+            wait_for_ports(&shop, &[light.port, heavy.port])?;
+
+            let update = format!("instance update {name} 127.0.0.1:{} --weight 5", heavy.port);
+            AdminClient::new(cluster.ports[0].http).command(&update)?;
+
+            let shares = [(light.port, 17), (heavy.port, 83)];
+            eventually(WAIT_LIMIT, || ensure_shares(&runtime, &shop, &shares)).context(scheme)?;
         }
         Ok(())
     });

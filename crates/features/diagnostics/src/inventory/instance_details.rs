@@ -208,6 +208,7 @@ impl Diagnostics {
                 .health_check(&owner_of(&service, provider), provider)
                 .map(describe_check),
             registered_weight: registered.weight / provider.weight_unit(),
+            default_weight: orana_catalog::DEFAULT_WEIGHT / provider.weight_unit(),
             may_be_called: rule.is_none() && provider.health(now).is_listed(),
             others_serving: others.len(),
             weight_of_others: weight_of_others / provider.weight_unit(),

@@ -23,6 +23,9 @@ use crate::terminal::print;
 /// Time to wait after a failed request.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
+/// The weight in a registration over HTTP that operators call 1.
+const CLIENT_WEIGHT_UNIT: f64 = 100.0;
+
 #[derive(Args)]
 pub(crate) struct RegisterArgs {
     /// Service name
@@ -36,7 +39,7 @@ pub(crate) struct RegisterArgs {
     /// Metadata for clients; can be repeated
     #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
-    /// Load-balancing weight [default: 100]
+    /// Load-balancing weight [default: 1]
     #[arg(long, value_parser = parse_finite)]
     weight: Option<f64>,
     /// Remove the instance after this long without a heartbeat, from 1s to 1h [default: 15s]
@@ -115,7 +118,7 @@ impl RegisterArgs {
             address: Some(self.address),
             metadata: self.metadata.into_iter().collect(),
             ttl: self.ttl.map(String::from),
-            weight: self.weight,
+            weight: self.weight.map(|weight| weight * CLIENT_WEIGHT_UNIT),
             ..InstanceRequest::default()
         };
         if !self.once {

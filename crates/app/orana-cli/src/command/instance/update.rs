@@ -12,7 +12,7 @@ use crate::failure::CommandError;
 pub(crate) struct UpdateArgs {
     #[command(flatten)]
     instance: InstanceArgs,
-    /// Load-balancing weight on the client's own scale, where the default is 1 for Nacos and 100 otherwise
+    /// Load-balancing weight; a plain HTTP instance has the weight 1 by default
     #[arg(long, group = "setting", value_parser = parse_finite)]
     weight: Option<f64>,
     /// Override a metadata entry; can be repeated

@@ -1,7 +1,6 @@
 //! The review that sets weight and metadata of an instance, with their values before and after.
 
 use askama::Template;
-use orana_api::Protocol;
 use orana_api::instance_details::InstanceDetails;
 use orana_api::services::ChangeInstance;
 
@@ -106,11 +105,9 @@ pub(crate) async fn review(request: &PageRequest, details: &InstanceDetails) -> 
         "reset" => details.registered_weight.to_string(),
         _ => request.value("weight").to_owned(),
     };
-    let hint = if details.process.registered_through == Protocol::Nacos {
-        request.say("instances-weight-hint-nacos")
-    } else {
-        request.say("instances-weight-hint")
-    };
+    let hint = request
+        .say("instances-weight-hint")
+        .with("default", details.default_weight);
     // A weight that cannot be read is reported when the user saves it.
     let weight = new_weight(request, details).unwrap_or_default();
     let body = EditTemplate {
