@@ -1,5 +1,6 @@
 //! Reads Dubbo's routing and override rules, and works out what they do to calls.
 
+mod application_routes;
 mod caller_effects;
 mod clause_origins;
 pub mod clauses;

@@ -213,6 +213,8 @@ findings! {
     Warning AddressReused of Service(service) { service: String, address: String, application: String, other: String }
     /// A node among the instances of a service is no instance, and ZooKeeper clients read the list.
     Warning UnreadableEntry of Service(service) { service: String, entry: String }
+    /// Two applications have provided a service for ten minutes, and their rules would route its calls differently.
+    Warning ConflictingRules of Service(service) { service: String, application: String, other: String }
     /// The readiness gate has released an instance after the maximum wait, and its probe still fails.
     Warning GateTimedOut of Service(service) { service: String, address: String, instances: usize }
     /// For more than five minutes, an instance has been disabled by an override that was set for an earlier process.

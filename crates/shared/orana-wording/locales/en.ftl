@@ -111,6 +111,8 @@ address_reused = { $service } lists { $address } for `{ $application }`, but `{ 
     .advice = The registration is persistent, as with `dynamic=false`, so it has probably outlived its process. Remove it.
 unreadable_entry = The node `{ $entry }` among the instances of { $service } is not a valid instance.
     .advice = Curator, which Spring Cloud Zookeeper and Dubbo use, can then fail to read the whole list. Delete the node.
+conflicting_rules = `{ $application }` and `{ $other }` both provide { $service }, but their rules route its calls differently.
+    .advice = A Dubbo consumer applies only the rules of the first provider in its list, and applies them to all providers. Give both applications the same tag and condition rules, or tag the instances with `dubbo.tag`.
 gate_timed_out = { $address } serves { $service }, although it has never passed its readiness probe.
     .advice = The gate has released it after the maximum wait. Check that it has started, and that it listens on the address that it registers. { $instances ->
         [1] {""}

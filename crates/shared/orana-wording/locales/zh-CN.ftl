@@ -102,6 +102,8 @@ address_reused = { $service } 中 { $address } 属于 `{ $application }`，但�
     .advice = 这是持久注册（例如 `dynamic=false`），很可能在进程退出后遗留了下来。请将其删除。
 unreadable_entry = { $service } 的实例目录中，节点 `{ $entry }` 不是有效的实例。
     .advice = Spring Cloud Zookeeper 和 Dubbo 使用的 Curator 可能因此无法读取整个列表。请删除该节点。
+conflicting_rules = `{ $application }` 和 `{ $other }` 都提供 { $service }，但两者的规则对调用的路由结果不同。
+    .advice = Dubbo 消费者只使用列表中第一个提供者所属应用的规则，并将其用于所有提供者。请为两个应用配置相同的标签规则和条件规则，或者用 `dubbo.tag` 给实例打标签。
 gate_timed_out = { $address } 正在为 { $service } 提供服务，但从未通过就绪探测。
     .advice = 就绪门控已在最长等待时间后将其放行。请检查它是否已启动，以及是否在其注册的地址上监听。{ $instances ->
         [1] {""}

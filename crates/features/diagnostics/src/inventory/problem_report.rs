@@ -212,7 +212,8 @@ fn hide_protected_causes(problems: &mut Vec<ReportedFinding>, services: &[Arc<Se
         !(is_protected
             && matches!(
                 problem.kind(),
-                FindingKind::GateTimedOut
+                FindingKind::ConflictingRules
+                    | FindingKind::GateTimedOut
                     | FindingKind::InheritedDisable
                     | FindingKind::ShortPreStopSleep
                     | FindingKind::UnreadableEntry

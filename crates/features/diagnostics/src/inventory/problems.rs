@@ -45,6 +45,8 @@ pub(super) const MAX_PROBLEMS_OF_A_KIND: usize = 200;
 pub(super) const RECENT_PERIOD: Duration = Duration::from_mins(30);
 /// A drain until exit is part of a deployment, unless it lasts longer than this.
 const STOP_PERIOD: Duration = Duration::from_mins(10);
+/// Two applications provide a service for up to this time while it moves from one to the other.
+const OVERLAP_PERIOD: Duration = Duration::from_mins(10);
 /// After this time without a local instance, a service counts as moved to another site.
 const MOVE_PERIOD: Duration = Duration::from_hours(24);
 
@@ -126,7 +128,7 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<ReportedFindin
     let expiries = of_expiries(sources, &explained);
     let is_deploying = |drain: &Drain| drain.until_exit && sources.now < drain.at + STOP_PERIOD;
     let drains = sources.drains.iter().filter(|drain| !is_deploying(drain));
-    let kinds: [Vec<ReportedFinding>; 19] = [
+    let kinds: [Vec<ReportedFinding>; 20] = [
         faults,
         sources.of_accounts.clone(),
         failing,
@@ -150,6 +152,11 @@ pub(super) fn find_problems(sources: &ProblemSources<'_>) -> (Vec<ReportedFindin
         sources.rollouts.iter().map(of_rollout).collect(),
         expiries,
         sources.rules.iter().filter_map(of_rule).collect(),
+        sources
+            .services
+            .iter()
+            .filter_map(|one| of_conflicting_rules(one, sources.now))
+            .collect(),
         sources.of_workloads.clone(),
         drains.map(of_drain).collect(),
         sources.canary_releases.iter().map(of_canary_release).collect(),
@@ -458,6 +465,22 @@ fn of_unreadable_entry(health: &ServiceHealth) -> Option<ReportedFinding> {
             .iter()
             .any(|one| one.protocol == ProtocolKind::ZooKeeper);
     is_read_by_curator.then(|| ReportedFinding::new(finding, &service.id.namespace))
+}
+
+fn of_conflicting_rules(health: &ServiceHealth, now: Timestamp) -> Option<ReportedFinding> {
+    let service = &health.service;
+    let has_stayed = |application: &&String| {
+        let mut own = service.providers().filter(|one| **one.application() == ***application);
+        own.any(|one| one.primary().started_at + OVERLAP_PERIOD <= now)
+    };
+    let groups = health.conflicting_applications().iter();
+    let mut lasting = groups.filter_map(|applications| applications.iter().find(has_stayed).cloned());
+    let finding = Finding::ConflictingRules {
+        application: lasting.next()?,
+        other: lasting.next()?,
+        service: service.id.to_string(),
+    };
+    Some(ReportedFinding::new(finding, &service.id.namespace))
 }
 
 fn has_fault<'i>(instances: impl Iterator<Item = &'i Instance>) -> bool {
@@ -811,6 +834,24 @@ mod tests {
             (FindingKind::NoAdministrator, "m:7711", None),
         ];
         assert_eq!(Vec::from_iter(found), expected);
+    }
+
+    #[test]
+    fn conflicting_rules_are_a_problem_once_both_applications_have_stayed() {
+        let view = view_of(&[
+            "dubbo://h:1/a.B?application=old&timestamp=1000",
+            "dubbo://h:2/a.B?application=new&timestamp=60000",
+        ]);
+        let evaluation = RuleEvaluation {
+            conflicting_applications: vec![vec!["new".to_owned()], vec!["old".to_owned()]],
+            ..RuleEvaluation::default()
+        };
+        let service = view.services().next().unwrap().clone();
+        let health = ServiceHealth::new(service, Vec::new(), Vec::new(), evaluation.into());
+        for (minutes, expected) in [(10, false), (11, true)] {
+            let problem = of_conflicting_rules(&health, Timestamp::from_secs(minutes * 60));
+            assert_eq!(problem.is_some(), expected, "{minutes}");
+        }
     }
 
     #[test]

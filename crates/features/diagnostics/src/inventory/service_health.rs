@@ -169,6 +169,10 @@ impl ServiceHealth {
         self.evaluation.disabling_rule(provider)
     }
 
+    pub(super) fn conflicting_applications(&self) -> &[Vec<String>] {
+        &self.evaluation.conflicting_applications
+    }
+
     /// The rule that blocks the most consumers.
     pub(super) fn blocked_by(&self) -> Option<BlockingRule> {
         if self.state != ServiceState::Blocked {

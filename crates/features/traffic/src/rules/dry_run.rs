@@ -17,6 +17,7 @@ use orana_kernel::paging::MAX_LISTED;
 use orana_routing::work_budget::WorkBudget;
 use orana_transport::{ApiError, ApiResult};
 
+use super::application_routes::conflicting_applications;
 use super::caller_effects::{CallerEffects, settings_of};
 use super::index::rule_subject_of;
 use super::routed_service::{RoutedConsumer, RoutedService, RuleSource, rule_subject};
@@ -66,6 +67,8 @@ pub struct RuleEvaluation {
     pub cause: Option<BlockingRule>,
     /// Whether the rules could not be tried for even one consumer, for lack of time or budget.
     pub is_unknown: bool,
+    /// The applications that provide the service, in groups whose rules route alike. Empty unless there are two groups.
+    pub conflicting_applications: Vec<Vec<String>>,
 }
 
 /// Compares the present rules with planned ones, service by service.
@@ -289,6 +292,7 @@ pub fn evaluate(service: &RoutedService, rules: &RuleSource<'_>) -> ApiResult<Ru
         decision.is_unknown = false;
     }
     decision.disabled = disabled_for_all.unwrap_or_default();
+    decision.conflicting_applications = conflicting_applications(&mut budget, registry, &consumers, &methods)?;
     Ok(decision)
 }
 

@@ -193,3 +193,37 @@ fn a_valid_rule_on_oversized_providers_has_an_unknown_effect() {
     comparison.add(&service, &|_| None, &rules).unwrap();
     assert!(!comparison.is_complete());
 }
+
+#[test]
+fn applications_conflict_only_if_their_rules_route_differently() {
+    let mut service = RoutedService::example(4, 1);
+    for provider in &mut service.providers[2..] {
+        provider.url = provider.url.edit().set("application", "store").build();
+    }
+    let gray = |hosts: &str| format!("{{force: true, tags: [{{name: gray, addresses: [{hosts}]}}]}}");
+    let (own, other, both) = (gray("10.0.0.1"), gray("10.0.0.3"), gray("10.0.0.3, 10.0.0.1"));
+    let (east, idle) = (
+        "conditions: ['=> region=r1']",
+        "conditions: ['host=10.9.9.9 => region=r1']",
+    );
+    for (kind, of_shop, of_store, conflicts) in [
+        ("tag-router", &*own, &*other, true),
+        ("tag-router", &own, "", true),
+        ("tag-router", &both, &gray("10.0.0.1, 10.0.0.3"), false),
+        ("tag-router", "", "", false),
+        ("condition-router", east, "", true),
+        ("condition-router", east, east, false),
+        ("condition-router", idle, "", false),
+    ] {
+        let rules = |key: &str| {
+            let text = match rule_subject_of(key) {
+                ("shop", wanted) if wanted == kind => of_shop,
+                ("store", wanted) if wanted == kind => of_store,
+                _ => "",
+            };
+            (!text.is_empty()).then(|| text.into())
+        };
+        let groups = evaluate(&service, &rules).unwrap().conflicting_applications;
+        assert_eq!(groups == [["shop"], ["store"]], conflicts, "{of_shop} and {of_store}");
+    }
+}
