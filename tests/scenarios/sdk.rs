@@ -36,5 +36,6 @@ mod registry_zookeeper;
 mod several_registries;
 mod tls_java;
 mod traces;
+mod transitions;
 mod triple_examples;
 mod triple_grpc;

@@ -23,7 +23,7 @@ mod nacos_setup;
 mod nacos_tools;
 mod permissions;
 mod proxies;
-mod real_proxies;
+pub(crate) mod real_proxies;
 mod simple_registry_clients;
 mod single_sign_on;
 mod slow_clients;

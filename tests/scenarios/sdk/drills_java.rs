@@ -3,14 +3,17 @@
 
 use std::{thread, time::Duration, time::Instant};
 
-use anyhow::{Result, bail};
-use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease};
+use anyhow::{Result, bail, ensure};
+use orana_core::ServiceUrl;
+use orana_discovery::config_center::ConfigCenter;
+use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess};
 use orana_tests::{
     run_scenario,
     sdk::programs::BuiltBinary,
     sdk_drill::outage::{self, CALLS_PER_SECOND, OutageDrill, SESSION_TIMEOUT},
     tier,
 };
+use tokio::runtime::Runtime;
 
 /// Curator declares a session expired by its own clock, and then the registration may be missing for
 /// seconds: long enough for the start of a server on a busy host.
@@ -103,6 +106,76 @@ fn a_stopped_rust_provider_fails_no_call_of_java_consumers() {
                 began.elapsed(),
                 0,
             )?;
+        }
+        Ok(())
+    });
+}
+
+#[tier(interop)]
+fn a_triple_provider_that_stops_without_a_registry_fails_no_call() {
+    run_scenario("sdk-triple-stop", 2, |scenario| {
+        let rust_program = rust_program();
+        let mut registry = scenario.start_server(outage::registry_setup()?)?;
+        let rust = outage::applications(scenario, &rust_program, &registry).argument("protocol=tri");
+        let mut leaving = rust.start_provider("leaving")?.ready()?;
+        let staying = rust.start_provider("staying")?.ready()?;
+        let java = outage::applications(scenario, DubboRelease::Java33.program(), &registry).argument("protocol=tri");
+        let mut consumers = [
+            java.start_consumer("java-four-threads")?.ready()?,
+            java.argument("trace=on").start_consumer("java-one-thread")?.ready()?,
+            rust.start_consumer("rust")?.ready()?,
+        ];
+        wait_answered_by(&mut consumers, &[leaving.port, staying.port])?;
+        for consumer in &mut consumers {
+            consumer.set_delay(Duration::from_millis(20))?;
+            consumer.take_totals()?;
+        }
+
+        registry.kill()?;
+        let began = Instant::now();
+        outage::stop_provider(&mut leaving)?;
+        eprintln!("    the provider has stopped in {:.1?}", began.elapsed());
+
+        wait_answered_by(&mut consumers, &[staying.port])?;
+        let [four_threads, others @ ..] = &mut consumers;
+        for consumer in others {
+            eprintln!("    {}", consumer.ensure_no_failures()?);
+        }
+        // `TripleInvoker` fails a call that was routed before a GOAWAY and is sent after it. The thread whose request caused
+        // the GOAWAY is waiting for its response, but each of the other three can be at that point.
+        let calls = four_threads.take_totals()?;
+        ensure!(calls.failed <= 3, "{calls}");
+        Ok(())
+    });
+}
+
+/// The finding `conflicting_rules` rests on this.
+#[tier(interop, upstream)]
+fn java_and_rust_apply_the_tag_rule_of_only_one_providing_application() {
+    run_scenario("sdk-two-applications", 1, |scenario| {
+        let rust_program = rust_program();
+        let registry = scenario.start_default_server()?;
+        let rust = DubboApplication::from_program(scenario, &rust_program, registry.address());
+        let (mut plain, mut gray) = (Vec::new(), Vec::new());
+        for name in ["shop", "store"] {
+            let application = rust.clone().argument(format!("name={name}"));
+            plain.push(application.start_provider(&format!("{name}-plain"))?.ready()?);
+            let application = application.argument(format!("lane={name}"));
+            let provider = application.start_provider(&format!("{name}-gray"))?.ready()?;
+            let tags = format!("[{{name: gray, match: [{{key: lane, value: {{exact: {name}}}}}]}}]");
+            let rule = format!("configVersion: v3.0\nkey: {name}\nenabled: true\nforce: true\ntags: {tags}");
+            let center = ConfigCenter::builder(&ServiceUrl::parse(&format!("zookeeper://{}", registry.address()))?);
+            let key = format!("{name}.tag-router");
+            Runtime::new()?.block_on(async { center.build()?.publish("dubbo", &key, &rule).await })?;
+            gray.push(provider);
+        }
+        let java = DubboApplication::new(scenario, DubboRelease::Java33, registry.address());
+        for (application, name) in [(java, "java"), (rust, "rust")] {
+            let mut consumer = application.argument("rate=200").start_consumer(name)?.ready()?;
+            let calls = consumer.count_for(Duration::from_secs(3))?;
+            let reached =
+                |providers: &[ProviderProcess]| providers.iter().filter(|one| calls.by.contains_key(&one.port)).count();
+            ensure!((reached(&plain), reached(&gray)) == (2, 1), "{name}: {calls}");
         }
         Ok(())
     });

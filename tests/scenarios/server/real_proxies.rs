@@ -31,7 +31,7 @@ const BROWSER: NodeProgram = NodeProgram {
 };
 
 /// Starts a proxy in the foreground. The last of its `arguments` is followed by the file with `config`.
-fn start_proxy(
+pub(crate) fn start_proxy(
     scenario: &TestScenario,
     name: &str,
     arguments: &[&str],

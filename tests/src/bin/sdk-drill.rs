@@ -3,11 +3,12 @@
 //!
 //! ```text
 //!   registry=HOST:PORT|URL name=APPLICATION [session=MILLIS] [check=off] [metadata=local|remote]
-//!   provider: port=PORT [seen=PORT] [host=ADDRESS]
+//!   provider: port=PORT [seen=PORT] [host=ADDRESS] [protocol=dubbo|tri] [lane=VALUE]
 //!   consumer: [rate=CALLS_PER_SECOND] [timeout=MILLIS] [heartbeat=MILLIS]
 //! ```
 //!
 //! `check=off` lets the application start without the registry. `seen` is the port that consumers call.
+//! `lane` is a parameter of the provider that tag rules can match.
 //!
 //! A provider prints `READY PORT` once it is registered. A consumer prints `READY MILLIS` after its
 //! first reply, with the time since its start, and accepts the commands `COUNT` and `DELAY MILLIS`.
@@ -45,9 +46,13 @@ async fn provide(arguments: &ProgramArguments, commands: mpsc::Receiver<String>)
     let port: u16 = arguments.number("port")?.context("`port=PORT` is missing")?;
     let seen = arguments.number("seen")?.unwrap_or(port);
     let host = arguments.text("host").unwrap_or("127.0.0.1");
-    let builder = application.provider().listen(format!("{host}:{port}"));
+    let protocol = arguments.text("protocol").unwrap_or("dubbo");
+    let builder = application.provider().listen(format!("{protocol}://{host}:{port}"));
     // Without this a new provider gets few calls in its first ten minutes.
-    let builder = builder.parameter("warmup", 1).advertise(format!("{host}:{seen}"));
+    let mut builder = builder.parameter("warmup", 1).advertise(format!("{host}:{seen}"));
+    if let Some(lane) = arguments.text("lane") {
+        builder = builder.parameter("lane", lane);
+    }
     let provider = builder
         .export(GreeterService::new(GreeterProvider(seen)))
         .start()

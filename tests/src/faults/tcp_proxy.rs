@@ -70,8 +70,13 @@ impl TcpProxy {
 
     /// Closes all connections. New ones are closed at once, until [`TcpProxy::restore`].
     pub fn cut(&self) {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).connected = false;
+        self.close_connections();
+    }
+
+    /// Closes all connections, as an idle timeout would.
+    pub fn close_connections(&self) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.connected = false;
         for (client, server) in state.connections.drain(..) {
             hang_up(&client);
             hang_up(&server);
