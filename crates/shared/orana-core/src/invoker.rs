@@ -35,6 +35,7 @@ pub trait Invoker: Send + Sync + 'static {
     }
 
     /// The state of the connection, which tells a call without an available provider whether to wait.
+    #[doc(hidden)]
     fn connection_state(&self) -> ConnectionState {
         ConnectionState::Open
     }

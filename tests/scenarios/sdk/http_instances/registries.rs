@@ -116,7 +116,10 @@ fn an_operators_weight_means_the_same_in_each_registry() {
             let app = Application::new(&name).registry(&registry(cluster.ports[0], scheme))?;
             let light = AxumShop::start(&runtime, &app, |server| server)?;
             let heavy = AxumShop::start(&runtime, &app, |server| server)?;
-            let shop = runtime.block_on(app.instances(&name))?;
+            // A ZooKeeper client reads the node of another ZooKeeper client as it was written.
+            let caller_scheme = if scheme == "zookeeper" { "orana" } else { scheme };
+            let caller = Application::new("caller").registry(&registry(cluster.ports[0], caller_scheme))?;
+            let shop = runtime.block_on(caller.instances(&name))?;
             wait_for_ports(&shop, &[light.port, heavy.port])?;
 
             let update = format!("instance update {name} 127.0.0.1:{} --weight 5", heavy.port);

@@ -10,7 +10,7 @@ use orana_core::NamespaceId;
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::{parse_entry, parse_finite};
+use super::parse_entry;
 use crate::args::grammar::{parse_address, parse_duration};
 use crate::args::namespace_args::NamespaceArgs;
 use crate::args::operator_args::OperatorArgs;
@@ -26,6 +26,12 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The weight in a registration over HTTP that operators call 1.
 const CLIENT_WEIGHT_UNIT: f64 = 100.0;
 
+/// The server would state its limit in the unit of clients.
+fn parse_weight(text: &str) -> Result<f64, &'static str> {
+    let weight = text.parse().ok().filter(|weight| (0.0..=10_000.0).contains(weight));
+    weight.ok_or("expected a number from 0 to 10000")
+}
+
 #[derive(Args)]
 pub(crate) struct RegisterArgs {
     /// Service name
@@ -40,7 +46,7 @@ pub(crate) struct RegisterArgs {
     #[arg(long = "metadata", value_name = "KEY=VALUE", value_parser = parse_entry)]
     metadata: Vec<(String, String)>,
     /// Load-balancing weight [default: 1]
-    #[arg(long, value_parser = parse_finite)]
+    #[arg(long, value_parser = parse_weight)]
     weight: Option<f64>,
     /// Remove the instance after this long without a heartbeat, from 1s to 1h [default: 15s]
     #[arg(long, value_name = "TIME")]
