@@ -291,8 +291,8 @@ fn no_transition_fails_a_call_over_http() {
     run_transitions(Protocol::Http);
 }
 
-/// By default, nginx ends a connection after 1,000 requests.
-fn call_through_nginx(fleet: &Fleet<'_>) -> Result<()> {
+/// Starts a provider behind an nginx with these settings, and runs `calls` against it.
+fn behind_nginx(fleet: &Fleet<'_>, settings: &str, calls: impl FnOnce(&Caller) -> Result<()>) -> Result<()> {
     let (own_port, port) = (fleet.scenario.reserve_port()?, fleet.scenario.reserve_port()?);
     let home = fleet.scenario.dir().display();
     let directories = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
@@ -306,7 +306,7 @@ fn call_through_nginx(fleet: &Fleet<'_>) -> Result<()> {
     let config = format!(
         "daemon off; master_process off; pid {home}/nginx.pid; events {{}}
         http {{
-            access_log off; {directories}
+            access_log off; {directories} {settings}
             server {{
                 listen 127.0.0.1:{port} {listen};
                 location / {{ {pass}://127.0.0.1:{own_port}; }}
@@ -315,16 +315,45 @@ fn call_through_nginx(fleet: &Fleet<'_>) -> Result<()> {
     );
     let _nginx = start_proxy(fleet.scenario, "nginx", &["-e", "stderr", "-c"], &config, port)?;
     let providers = [fleet.provide_at("shop", own_port, port)?];
-    let caller = fleet.caller(&providers)?;
-    fleet.under_load(&caller, |calls| (0..5).try_for_each(|_| more_calls(calls, 1_000)))
+    calls(&fleet.caller(&providers)?)
+}
+
+/// By default, nginx ends a connection after 1,000 requests.
+fn call_through_nginx(fleet: &Fleet<'_>) -> Result<()> {
+    behind_nginx(fleet, "", |caller| {
+        fleet.under_load(caller, |calls| (0..5).try_for_each(|_| more_calls(calls, 1_000)))
+    })
+}
+
+/// GOAWAY arrives before the first response of each connection.
+fn call_through_nginx_at_once(fleet: &Fleet<'_>) -> Result<()> {
+    behind_nginx(fleet, "keepalive_requests 10;", |caller| {
+        let calls = try_join_all((0..50).map(|_| caller.call(500)));
+        fleet.runtime.block_on(calls).map(drop)
+    })
+}
+
+fn call_through_nginx_rarely(fleet: &Fleet<'_>) -> Result<()> {
+    behind_nginx(fleet, "keepalive_timeout 1; client_header_timeout 1;", |caller| {
+        (0..3).try_for_each(|_| {
+            std::thread::sleep(Duration::from_millis(4_500));
+            fleet.call(caller, 1).map(drop)
+        })
+    })
 }
 
 #[tier(interop)]
 fn no_call_fails_when_nginx_ends_its_connections() {
     for protocol in [Protocol::Triple, Protocol::Http] {
-        run_scenario("transitions-nginx", 0, |scenario| {
-            Fleet::run(scenario, protocol, call_through_nginx).with_context(|| format!("{protocol:?}"))
-        });
+        for calls in [
+            call_through_nginx,
+            call_through_nginx_at_once,
+            call_through_nginx_rarely,
+        ] {
+            run_scenario("transitions-nginx", 0, |scenario| {
+                Fleet::run(scenario, protocol, calls).with_context(|| format!("{protocol:?}"))
+            });
+        }
     }
 }
 
@@ -364,18 +393,22 @@ fn a_migration_rule_switches_between_two_applications_without_a_failed_call() {
 
 #[tier(basic)]
 fn a_request_that_was_redirected_to_a_dead_host_is_not_sent_again() -> Result<()> {
-    Runtime::new()?.block_on(redirect_to_dead_host())
+    for (case, target) in ["http://127.0.0.1:1/", "https://127.0.0.1:1/"].into_iter().enumerate() {
+        let redirected = redirect_to_dead_host(case, target);
+        Runtime::new()?.block_on(redirected).context(target)?;
+    }
+    Ok(())
 }
 
-async fn redirect_to_dead_host() -> Result<()> {
-    let application = Application::new("shop").registry("memory://redirects")?;
+async fn redirect_to_dead_host(case: usize, target: &'static str) -> Result<()> {
+    let application = Application::new("shop").registry(&format!("memory://redirects-{case}"))?;
     let requests = Arc::new(AtomicUsize::new(0));
     let mut servers = tokio::task::JoinSet::new();
     for _ in 0..2 {
         let requests = Arc::clone(&requests);
         let redirect = move || async move {
             requests.fetch_add(1, Ordering::Relaxed);
-            Redirect::to("http://127.0.0.1:1/")
+            Redirect::to(target)
         };
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
         servers.spawn(

@@ -7,7 +7,7 @@
 
 use std::ops::Deref;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use orana_core::{CallOptions, ConnectionState, RpcError, RpcErrorCode};
@@ -17,8 +17,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::dubbo::TimeBudget;
 
-/// A connection that has lasted this long was no failure, even if it has served no call.
-pub(crate) const STABLE_TIME: Duration = Duration::from_secs(3);
+/// A connection that has lasted this long was no failure, even if it has served no call. Idle timeouts can be one second.
+pub(crate) const STABLE_TIME: Duration = Duration::from_millis(500);
+
+/// A peer counts as down once it has closed this many connections in a row at once, without serving a call.
+const MAX_USELESS_CONNECTIONS: usize = 2;
 
 /// What the invokers share with the task that connects.
 #[derive(Debug)]
@@ -26,9 +29,8 @@ pub(crate) struct ConnectionSlot<C> {
     state: watch::Sender<SlotState<C>>,
     /// Whether the first call opens the connection.
     is_lazy: bool,
-    /// Whether a response has arrived since the last close. It starts as true, because a peer may close a connection before
-    /// its first response.
-    has_served: AtomicBool,
+    /// See [`MAX_USELESS_CONNECTIONS`]. One that accepts no more calls does not count while it is still running some.
+    useless_connections: AtomicUsize,
     unused: CancellationToken,
 }
 
@@ -98,7 +100,7 @@ impl<C: Send + Sync + 'static> SlotOwner<C> {
                 is_requested: !is_lazy,
             }),
             is_lazy,
-            has_served: AtomicBool::new(true),
+            useless_connections: AtomicUsize::new(0),
             unused: CancellationToken::new(),
         });
         tokio::spawn(connect_loop(Arc::clone(&slot)));
@@ -181,10 +183,16 @@ impl<C> ConnectionSlot<C> {
             .map_err(|error| error.with_unsent(true))
     }
 
-    /// Records that the peer has responded to a call.
-    pub(crate) fn note_response(&self) {
-        if !self.has_served.load(Ordering::Relaxed) {
-            self.has_served.store(true, Ordering::Relaxed);
+    /// Records the first response on a connection.
+    pub(crate) fn note_first_response(&self) {
+        self.useless_connections.store(0, Ordering::Relaxed);
+    }
+
+    /// Records that the socket of a connection is closed.
+    pub(crate) fn note_end(&self, has_responded: bool, lifetime: Duration) {
+        match has_responded || lifetime >= STABLE_TIME {
+            true => self.useless_connections.store(0, Ordering::Relaxed),
+            false => _ = self.useless_connections.fetch_add(1, Ordering::Relaxed),
         }
     }
 
@@ -195,7 +203,8 @@ impl<C> ConnectionSlot<C> {
             let Some(since) = state.phase.opened_at(connection) else {
                 return false;
             };
-            let has_worked = self.has_served.swap(false, Ordering::Relaxed) || since.elapsed() >= STABLE_TIME;
+            let useless = self.useless_connections.load(Ordering::Relaxed);
+            let has_worked = useless < MAX_USELESS_CONNECTIONS || since.elapsed() >= STABLE_TIME;
             state.phase = match end {
                 ConnectionEnd::ClosedByPeer if has_worked => Phase::Connecting(reason),
                 ConnectionEnd::ClosedByPeer | ConnectionEnd::Failed => Phase::Down(reason),
@@ -263,7 +272,8 @@ mod tests {
         for (has_responded, lifetime, end, is_awaited) in [
             (false, Duration::ZERO, ClosedByPeer, true),
             (false, Duration::ZERO, ClosedByPeer, false),
-            (false, STABLE_TIME, ClosedByPeer, true),
+            (false, Duration::from_secs(1), ClosedByPeer, true),
+            (false, Duration::from_secs(1), ClosedByPeer, true),
             (true, Duration::ZERO, ClosedByPeer, true),
             (true, STABLE_TIME, Failed, false),
         ] {
@@ -271,10 +281,8 @@ mod tests {
             slot.finish_attempt(Ok(Arc::clone(&connection)));
             slot.close(&Arc::new(()), Failed, reason());
             assert!(slot.is_available(|()| true), "another connection has closed this one");
-            if has_responded {
-                slot.note_response();
-            }
             tokio::time::advance(lifetime).await;
+            slot.note_end(has_responded, lifetime);
             slot.close(&connection, end, reason());
             assert_eq!(slot.is_connecting(), is_awaited, "{has_responded} {lifetime:?} {end:?}");
             let error = slot.for_call(&CallOptions::default(), STABLE_TIME).await.unwrap_err();

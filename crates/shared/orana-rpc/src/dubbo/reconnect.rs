@@ -73,7 +73,8 @@ async fn reconnect_loop(
         match connected {
             Ok(socket) => {
                 tracing::debug!(address, "connected");
-                let (connection, mut task) = ProviderConnection::open(socket, options, Instant::now(), probe_state);
+                let opened_at = Instant::now();
+                let (connection, mut task) = ProviderConnection::open(socket, options, opened_at, probe_state);
                 slot.finish_attempt(Ok(Arc::clone(&connection)));
                 let Some(reason) = slot.while_in_use(&mut task).await else {
                     // One-way calls have already been reported as sent.
@@ -93,9 +94,7 @@ async fn reconnect_loop(
                 } else {
                     tracing::info!(address, %reason, "connection lost");
                 }
-                if connection.has_responded() {
-                    slot.note_response();
-                }
+                slot.note_end(connection.has_responded(), opened_at.elapsed());
                 let end = match options.reconnect && connection.is_proven() && !connection.is_suspect() {
                     true => ConnectionEnd::ClosedByPeer,
                     false => ConnectionEnd::Failed,

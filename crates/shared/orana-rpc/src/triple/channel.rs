@@ -2,9 +2,11 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use h2::client::{Connection, SendRequest};
 use h2::{Ping, PingPong};
 use orana_core::{Backoff, RpcError, RpcErrorCode};
@@ -32,7 +34,31 @@ const STREAM_WINDOW: u32 = 1 << 20;
 const CONNECTION_WINDOW: u32 = 16 << 20;
 
 /// A connection that is open or being opened. Dropping it closes the connection.
-pub(super) type TripleChannel = SlotOwner<SendRequest<Bytes>>;
+pub(super) type TripleChannel = SlotOwner<TripleConnection>;
+
+/// What calls use of one connection.
+#[derive(Debug)]
+pub(super) struct TripleConnection {
+    pub(super) sender: SendRequest<Bytes>,
+    pub(super) responses: Arc<ResponseNote>,
+}
+
+/// Remembers whether a connection has served a call. Unlike a sender, it does not keep the connection open.
+#[derive(Debug, Default)]
+pub(super) struct ResponseNote(AtomicBool);
+
+impl ResponseNote {
+    pub(super) fn record(&self, channel: &TripleChannel) {
+        if !self.has_any() {
+            self.0.store(true, Ordering::Relaxed);
+            channel.note_first_response();
+        }
+    }
+
+    fn has_any(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
 
 /// A connection whose task has not started yet.
 struct OpenConnection {
@@ -54,7 +80,7 @@ async fn connect_loop(
     address: &str,
     options: &ClientOptions,
     tls: Option<&ProviderTls>,
-    slot: &ConnectionSlot<SendRequest<Bytes>>,
+    slot: &Arc<ConnectionSlot<TripleConnection>>,
 ) {
     slot.attempt_requested().await;
     // Connections that no longer accept requests finish their calls.
@@ -64,9 +90,15 @@ async fn connect_loop(
         match connect(address, options, tls).await {
             Ok((sender, open)) => {
                 tracing::debug!(address, "connected");
-                let (sender, connected_at) = (Arc::new(sender), Instant::now());
-                let current = connections.spawn(drive(open, options.heartbeat_interval)).id();
-                slot.finish_attempt(Ok(Arc::clone(&sender)));
+                let (responses, connected_at) = (Arc::<ResponseNote>::default(), Instant::now());
+                let driver = {
+                    let (slot, responses) = (Arc::clone(slot), Arc::clone(&responses));
+                    let driving = drive(open, options.heartbeat_interval);
+                    driving.inspect(move |_| slot.note_end(responses.has_any(), connected_at.elapsed()))
+                };
+                let current = connections.spawn(driver).id();
+                let connection = Arc::new(TripleConnection { sender, responses });
+                slot.finish_attempt(Ok(Arc::clone(&connection)));
                 let ended = async {
                     loop {
                         match connections.join_next_with_id().await {
@@ -79,10 +111,10 @@ async fn connect_loop(
                 tokio::select! {
                     (end, reason) = ended => {
                         tracing::debug!(address, %reason, "connection lost");
-                        slot.close(&sender, end, reason);
+                        slot.close(&connection, end, reason);
                     }
                     // Only a call notices GOAWAY, while other calls keep the connection open.
-                    () = slot.closed(&sender) => {}
+                    () = slot.closed(&connection) => {}
                 }
                 if slot.is_connecting() || connected_at.elapsed() >= STABLE_TIME {
                     backoff.reset();

@@ -198,6 +198,9 @@ fn invalid_message(error: MessageError) -> RpcError {
 pub(super) fn stream_error(error: h2::Error) -> RpcError {
     let message = format!("the connection failed during the call: {error}");
     let failed = match error.reason() {
+        _ if error.is_go_away() && error.is_remote() && error.reason() == Some(Reason::NO_ERROR) => {
+            RpcError::new(RpcErrorCode::Network, "the peer has closed the connection with GOAWAY")
+        }
         _ if error.is_io() || error.is_go_away() => RpcError::new(RpcErrorCode::Network, message),
         Some(Reason::CANCEL) => RpcError::from_status(GrpcStatus::CANCELLED, "the peer cancelled the call"),
         Some(Reason::ENHANCE_YOUR_CALM) => RpcError::from_status(GrpcStatus::RESOURCE_EXHAUSTED, message),

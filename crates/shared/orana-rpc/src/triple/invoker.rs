@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use h2::client::{ResponseFuture, SendRequest};
+use h2::client::ResponseFuture;
 use h2::{Reason, RecvStream, SendStream};
 use http::{HeaderMap, Method, Request, Response, Uri, Version};
 use orana_core::{
@@ -18,7 +18,7 @@ use tokio::time::timeout_at;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::arguments::split_arguments;
-use super::channel::{TripleChannel, end_of};
+use super::channel::{TripleChannel, TripleConnection, end_of};
 use super::client::DEFAULT_PORT;
 use super::compression::MessageEncoding;
 use super::incoming_messages::stream_error;
@@ -103,12 +103,12 @@ impl TripleInvoker {
             MethodKind::Unary => prepared.timeout,
             _ => Duration::MAX,
         };
-        let sender = self.channel.for_call(&invocation.options, configured).await?;
+        let connection = self.channel.for_call(&invocation.options, configured).await?;
         let budget = TimeBudget::new(&invocation.options, configured)?;
         let exchange = async {
             match kind.has_request_stream() {
-                true => self.send_stream(&sender, &prepared, invocation, budget).await,
-                false => self.send_arguments(&sender, &prepared, invocation, budget).await,
+                true => self.send_stream(&connection, &prepared, invocation, budget).await,
+                false => self.send_arguments(&connection, &prepared, invocation, budget).await,
             }
         };
         match timeout_at(budget.deadline, exchange).await {
@@ -135,7 +135,7 @@ impl TripleInvoker {
     /// Calls a method with plain arguments.
     async fn send_arguments(
         &self,
-        sender: &Arc<SendRequest<Bytes>>,
+        connection: &Arc<TripleConnection>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
@@ -146,7 +146,7 @@ impl TripleInvoker {
             ValueEncoding::Protobuf => format.encode(arguments.bytes().clone())?,
             ValueEncoding::Hessian => format.encode_arguments(split_arguments(arguments)?)?,
         };
-        let (mut response, mut stream) = self.open_stream(sender, prepared, invocation, budget).await?;
+        let (mut response, mut stream) = self.open_stream(connection, prepared, invocation, budget).await?;
         let head = match send_only_message(&mut stream, message, true, self.max_wait, None).await {
             Ok(()) => response.await,
             // Only the response tells why the peer has ended the stream.
@@ -154,33 +154,40 @@ impl TripleInvoker {
         };
         drop(stream);
         match head {
-            Ok(head) => self.read_response(head, invocation, budget).await,
-            Err(error) if is_rejected(&error) => Err(self.unsent_error(sender, error)),
+            Ok(head) => self.read_response(connection, head, invocation, budget).await,
+            Err(error) if is_rejected(&error) => Err(self.unsent_error(connection, error)),
             Err(error) => Err(stream_error(error)),
         }
     }
 
     /// The error for a request that the peer has not processed. It ends the use of a connection that accepts no more.
-    fn unsent_error(&self, sender: &Arc<SendRequest<Bytes>>, error: h2::Error) -> RpcError {
+    fn unsent_error(&self, connection: &Arc<TripleConnection>, error: h2::Error) -> RpcError {
         let end = is_connection_error(&error).then(|| end_of(&error));
         let error = stream_error(error);
         if let Some(end) = end {
-            self.channel.close(sender, end, error.clone());
+            self.channel.close(connection, end, error.clone());
         }
         error.with_unsent(true)
     }
 
     async fn read_response(
         &self,
+        connection: &TripleConnection,
         response: Response<RecvStream>,
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<RpcReply, RpcError> {
-        self.channel.note_response();
+        connection.responses.record(&self.channel);
         let reader = ResponseReader::new(response, invocation.arguments().encoding(), self.max_payload)?;
         match invocation.method().kind.has_response_stream() {
             false => reader.only_message().await,
-            true => Ok(self.response_stream(ResponseSource::Body(Box::new(reader)), None, invocation, budget)),
+            true => Ok(self.response_stream(
+                connection,
+                ResponseSource::Body(Box::new(reader)),
+                None,
+                invocation,
+                budget,
+            )),
         }
     }
 
@@ -190,12 +197,12 @@ impl TripleInvoker {
     /// have got a message, and some callers send messages only when they have the reply.
     async fn send_stream(
         &self,
-        sender: &Arc<SendRequest<Bytes>>,
+        connection: &Arc<TripleConnection>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<RpcReply, RpcError> {
-        let (response, stream) = self.open_stream(sender, prepared, invocation, budget).await?;
+        let (response, stream) = self.open_stream(connection, prepared, invocation, budget).await?;
         let messages = invocation.arguments().messages().unwrap_or_else(|| {
             let message = "the method takes a stream of messages, not arguments";
             Err(RpcError::new(RpcErrorCode::Validation, message))
@@ -203,11 +210,17 @@ impl TripleInvoker {
         let format = self.request_format(prepared, invocation);
         let sending = RequestMessagesTask::start(stream, messages, format, self.max_wait);
         if invocation.method().kind.has_response_stream() {
-            return Ok(self.response_stream(ResponseSource::Head(response), Some(sending), invocation, budget));
+            return Ok(self.response_stream(
+                connection,
+                ResponseSource::Head(response),
+                Some(sending),
+                invocation,
+                budget,
+            ));
         }
         let received = async {
             let response = response.await.map_err(stream_error)?;
-            self.channel.note_response();
+            connection.responses.record(&self.channel);
             let reader = ResponseReader::new(response, invocation.arguments().encoding(), self.max_payload)?;
             reader.only_message().await
         };
@@ -217,23 +230,24 @@ impl TripleInvoker {
     /// Sends the head of a request.
     async fn open_stream(
         &self,
-        sender: &Arc<SendRequest<Bytes>>,
+        connection: &Arc<TripleConnection>,
         prepared: &PreparedPath,
         invocation: &Invocation,
         budget: TimeBudget,
     ) -> Result<(ResponseFuture, SendStream<Bytes>), RpcError> {
         let open = async {
-            let mut ready = SendRequest::clone(sender).ready().await?;
+            let mut ready = connection.sender.clone().ready().await?;
             ready.send_request(self.request_head(prepared, invocation, budget), false)
         };
         open.await.map_err(|error| match is_connection_error(&error) {
-            true => self.unsent_error(sender, error),
+            true => self.unsent_error(connection, error),
             false => stream_error(error),
         })
     }
 
     fn response_stream(
         &self,
+        connection: &TripleConnection,
         source: ResponseSource,
         sending: Option<RequestMessagesTask>,
         invocation: &Invocation,
@@ -246,10 +260,10 @@ impl TripleInvoker {
         let collected = StreamAttachments::default();
         let state = (source, sending, collected.clone());
         // A provider leaves the registry before it ends its streams, and this invoker is dropped then.
-        let channel = Arc::clone(&self.channel);
+        let (channel, responses) = (Arc::clone(&self.channel), Arc::clone(&connection.responses));
         let messages = futures_util::stream::try_unfold(state, move |(mut source, sending, collected)| {
             let (method, address) = (Arc::clone(&method), Arc::clone(&address));
-            let channel = Arc::clone(&channel);
+            let (channel, responses) = (Arc::clone(&channel), Arc::clone(&responses));
             async move {
                 let next = timeout_at(budget.deadline, source.next(encoding, limit, &collected)).await;
                 let next = next.unwrap_or_else(|_| {
@@ -258,7 +272,7 @@ impl TripleInvoker {
                 });
                 match next {
                     Ok(Some(message)) => {
-                        channel.note_response();
+                        responses.record(&channel);
                         Ok(Some((message, (source, sending, collected))))
                     }
                     Ok(None) => Ok(None),
