@@ -51,7 +51,8 @@ impl CallWait {
             };
             let mut limit = invocation.options.timeout.unwrap_or_else(configured).min(MAX_WAIT);
             if let Some(deadline) = invocation.options.deadline {
-                limit = limit.min(deadline.saturating_duration_since(std::time::Instant::now()));
+                // A deadline also covers the attempt, which may have to go to another provider.
+                limit = limit.min(deadline.saturating_duration_since(std::time::Instant::now()) / 2);
             }
             Instant::now() + limit
         })

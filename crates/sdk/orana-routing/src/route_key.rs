@@ -31,14 +31,14 @@ impl RouteKey {
             Some(text) => {
                 self.bytes.push(1);
                 self.push_number(text.len() as u64);
-                self.bytes.extend(text.as_bytes());
+                self.bytes.extend_from_slice_copy(text.as_bytes());
             }
         }
     }
 
     /// Appends a number.
     pub fn push_number(&mut self, number: u64) {
-        self.bytes.extend(&number.to_le_bytes());
+        self.bytes.extend_from_slice_copy(&number.to_le_bytes());
     }
 
     /// Marks the call as uncacheable: its routing result is computed again for each call, which looks at

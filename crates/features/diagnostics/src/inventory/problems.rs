@@ -469,8 +469,11 @@ fn of_unreadable_entry(health: &ServiceHealth) -> Option<ReportedFinding> {
 
 fn of_conflicting_rules(health: &ServiceHealth, now: Timestamp) -> Option<ReportedFinding> {
     let service = &health.service;
+    // An unconfirmed application may provide only another version of the interface.
+    let mapped = service.mapped_providers.iter().filter(|one| one.is_confirmed);
+    let confirmed = service.instances.iter().chain(mapped.map(|one| one.instance()));
     let has_stayed = |application: &&String| {
-        let mut own = service.providers().filter(|one| **one.application() == ***application);
+        let mut own = confirmed.clone().filter(|one| **one.application() == ***application);
         own.any(|one| one.primary().started_at + OVERLAP_PERIOD <= now)
     };
     let groups = health.conflicting_applications().iter();

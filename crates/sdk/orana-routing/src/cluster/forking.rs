@@ -43,10 +43,13 @@ impl Cluster for ForkingCluster {
                 }
                 chosen.push(next);
             }
-            let mut attempts: FuturesUnordered<_> = chosen
-                .iter()
-                .map(|endpoint| picker.attempt(endpoint.into(), invocation, &chosen))
-                .collect();
+            let is_forked = chosen.len() > 1;
+            let fork = |endpoint| async move {
+                // An unsent fork must not move to a provider that another fork is calling.
+                let picker = if is_forked { picker.only(endpoint) } else { picker };
+                picker.attempt(endpoint.into(), invocation, &[]).await
+            };
+            let mut attempts: FuturesUnordered<_> = chosen.iter().map(fork).collect();
             let first_answer = async {
                 let mut last = None;
                 while let Some(attempt) = attempts.next().await {

@@ -278,6 +278,16 @@ async fn a_tag_falls_back_only_after_its_provider_has_failed_or_the_wait_has_end
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_wait_leaves_half_of_a_deadline_to_the_attempt() {
+    let directory = replaced_by(&["dubbo://h:2/i?latency=3000"]).await;
+    let mut urgent = call();
+    urgent.options.deadline = Some(std::time::Instant::now() + Duration::from_millis(800));
+    let start = tokio::time::Instant::now();
+    invoker_of(&directory, "failfast").invoke(&urgent).await.unwrap_err();
+    assert!(start.elapsed().as_millis() <= 401, "{:?}", start.elapsed());
+}
+
 fn invoker_of(directory: &Arc<Directory>, strategy: &str) -> ClusterInvoker {
     let context = ClusterContext {
         consumer: directory.consumer(),

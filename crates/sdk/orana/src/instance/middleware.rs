@@ -12,15 +12,18 @@ use indexmap::IndexMap;
 use parking_lot::Mutex;
 use reqwest::{Request, Response, Url};
 use reqwest_middleware::{ClientBuilder, ClientWithMiddleware, Error, Middleware, Next};
-use tokio::time::Instant;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout};
 
 use super::{InstanceWatch, ServiceInstance};
 use crate::{Application, SetupError};
 
 /// A gateway may take names from its callers, so the watches must be bounded.
 const MAX_WATCHED_SERVICES: usize = 1024;
-/// After this time, a request that cannot connect tries no further instance.
+/// After this time, a request that cannot connect tries no third instance.
 const MAX_CONNECT_TIME: Duration = Duration::from_secs(10);
+/// The limit of the connection attempt that [`is_unsent`] makes itself.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A reqwest client that calls services by name, from [`Application::http_client`]. Cheap to clone.
 pub type HttpClient = ClientWithMiddleware;
@@ -105,7 +108,7 @@ impl Middleware for LoadBalancerMiddleware {
             *request.url_mut() = url_at(&instance, request.url())?;
             let response = next.clone().run(request, extensions).await;
             match &response {
-                Err(Error::Reqwest(error)) if is_unsent(error, &instance) => {}
+                Err(Error::Reqwest(error)) if is_unsent(error, &instance).await => {}
                 Err(_) => return response,
                 Ok(_) => {
                     instances.avoided.remove(&instance);
@@ -118,7 +121,7 @@ impl Middleware for LoadBalancerMiddleware {
             let others = listed.iter().filter(|other| !tried.contains(&other.address()));
             // This must not move the position of the watch, or the failing instance would get more than its share.
             let other = instances.avoided.choose(others, fastrand::f64(), now);
-            let Some((copy, other)) = copy.zip(other).filter(|_| now < end) else {
+            let Some((copy, other)) = copy.zip(other).filter(|_| now < end || tried.len() == 1) else {
                 return response;
             };
             (request, instance) = (copy, other.clone());
@@ -128,7 +131,8 @@ impl Middleware for LoadBalancerMiddleware {
 
 /// Whether the connection to `instance` has failed. reqwest reports the same error, with the same URL, if the instance has
 /// answered with a redirect to an unreachable host. Only the debug form of the cause names the address that has failed.
-fn is_unsent(error: &reqwest::Error, instance: &ServiceInstance) -> bool {
+/// Errors of DNS and TLS and some timeouts name none, and count only if the instance accepts no connection now.
+async fn is_unsent(error: &reqwest::Error, instance: &ServiceInstance) -> bool {
     if !error.is_connect() {
         return false;
     }
@@ -137,7 +141,10 @@ fn is_unsent(error: &reqwest::Error, instance: &ServiceInstance) -> bool {
     let own_ip = instance.host().parse::<IpAddr>().ok();
     match failed {
         Some(failed) => failed.port() == instance.port() && own_ip.is_none_or(|ip| ip == failed.ip()),
-        None => own_ip.is_none() || !error.is_dns(),
+        None => {
+            let probe = timeout(PROBE_TIMEOUT, TcpStream::connect(instance.address())).await;
+            !matches!(probe, Ok(Ok(_)))
+        }
     }
 }
 
