@@ -6,6 +6,7 @@ use std::{thread, time::Duration, time::Instant};
 use anyhow::{Result, bail, ensure};
 use orana_core::ServiceUrl;
 use orana_discovery::config_center::ConfigCenter;
+use orana_tests::host::{network, paths};
 use orana_tests::interop::dubbo::{ConsumerProcess, DubboApplication, DubboRelease, ProviderProcess};
 use orana_tests::{
     run_scenario,
@@ -151,11 +152,19 @@ fn a_triple_provider_that_stops_without_a_registry_fails_no_call() {
 
 /// The finding `conflicting_rules` rests on this.
 #[tier(interop, upstream)]
-fn java_and_rust_apply_the_tag_rule_of_only_one_providing_application() {
+fn java_and_rust_apply_the_tag_rule_of_only_one_providing_application() -> Result<()> {
+    // The tag rules of Dubbo Java cannot match loopback addresses.
+    const HOST: &str = "10.0.0.2";
+    if !network::is_isolated() {
+        // Its build needs the network of the host.
+        DubboRelease::Java33.program().command(&paths::target())?;
+        return network::run_test_inside(&format!("ip addr add {HOST}/32 dev lo"));
+    }
     run_scenario("sdk-two-applications", 1, |scenario| {
         let rust_program = rust_program();
         let registry = scenario.start_default_server()?;
-        let rust = DubboApplication::from_program(scenario, &rust_program, registry.address());
+        let host = format!("host={HOST}");
+        let rust = DubboApplication::from_program(scenario, &rust_program, registry.address()).argument(&host);
         let (mut plain, mut gray) = (Vec::new(), Vec::new());
         for name in ["shop", "store"] {
             let application = rust.clone().argument(format!("name={name}"));
@@ -169,7 +178,7 @@ fn java_and_rust_apply_the_tag_rule_of_only_one_providing_application() {
             Runtime::new()?.block_on(async { center.build()?.publish("dubbo", &key, &rule).await })?;
             gray.push(provider);
         }
-        let java = DubboApplication::new(scenario, DubboRelease::Java33, registry.address());
+        let java = DubboApplication::new(scenario, DubboRelease::Java33, registry.address()).argument(&host);
         for (application, name) in [(java, "java"), (rust, "rust")] {
             let mut consumer = application.argument("rate=200").start_consumer(name)?.ready()?;
             let calls = consumer.count_for(Duration::from_secs(3))?;
@@ -179,6 +188,7 @@ fn java_and_rust_apply_the_tag_rule_of_only_one_providing_application() {
         }
         Ok(())
     });
+    Ok(())
 }
 
 fn wait_answered_by(consumers: &mut [ConsumerProcess], ports: &[u16]) -> Result<()> {

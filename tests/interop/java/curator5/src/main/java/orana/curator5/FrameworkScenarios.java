@@ -150,7 +150,8 @@ final class FrameworkScenarios {
         var wire = stage.wire();
         String root = TestClients.root("persistentwatcher");
         try (CuratorFramework client = TestClients.open(wire.address()); CuratorFramework other = TestClients.open(stage.address())) {
-            other.create().forPath(root);
+            // Another client's write could reach this client's member after the watch is set.
+            client.create().forPath(root);
             List<String> events = new CopyOnWriteArrayList<>();
             try (PersistentWatcher watcher = new PersistentWatcher(client, root, true)) {
                 CompletableFuture<Void> set = new CompletableFuture<>();
