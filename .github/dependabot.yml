@@ -8,10 +8,8 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    ignore:
-      # Pinned; see Cargo.toml.
-      - dependency-name: fjall
-      - dependency-name: lsm-tree
+        # These two are pinned and need the store's damage tests, so they get pull requests of their own.
+        exclude-patterns: [fjall, lsm-tree]
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
     schedule:

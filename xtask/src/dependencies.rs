@@ -33,16 +33,13 @@ pub(crate) fn check_features() -> Result<()> {
     Ok(())
 }
 
-/// Runs `cargo deny`. Advisories are in a database on the internet, which not every host reaches.
+/// Runs `cargo deny`. It fails on a host that cannot fetch the advisory database, after the checks that need no network.
 pub(crate) fn check_policy() -> Result<()> {
     install::tool("cargo-deny")?;
     let deny = |arguments: &[&str]| run(install::tool_command("cargo-deny").args(arguments));
     deny(&["--locked", "check", "bans", "licenses", "sources"])?;
-    if deny(&["fetch", "db"]).is_err() {
-        println!("warning: advisories were NOT checked, because their database cannot be reached");
-        return Ok(());
-    }
-    deny(&["--locked", "check", "--disable-fetch", "advisories"])
+    deny(&["fetch", "db"]).context("advisories were NOT checked, because their database cannot be fetched")?;
+    deny(&["--locked", "check", "advisories"])
 }
 
 #[cfg(test)]
@@ -108,6 +105,25 @@ mod tests {
             let line = line.ok_or_else(|| anyhow::anyhow!("the SDK does not use {library}"))?;
             let mut features = line.split(' ').nth(2).unwrap_or_default().split_terminator(',');
             assert!(features.all(|feature| allowed.contains(&feature)), "{line}");
+        }
+        Ok(())
+    }
+
+    /// The owner of an action can move a tag to other code, which would then run with the permissions of a release.
+    #[test]
+    fn every_action_is_pinned_to_a_commit() -> Result<()> {
+        let mut files = vec![paths::repository().join(".github/actions/interop/action.yml")];
+        for entry in std::fs::read_dir(paths::repository().join(".github/workflows"))? {
+            files.push(entry?.path());
+        }
+        for file in files {
+            let text = std::fs::read_to_string(&file)?;
+            let actions = text.lines().filter_map(|line| Some(line.split_once("uses: ")?.1));
+            for action in actions.filter(|action| !action.starts_with("./")) {
+                let commit = action.split(['@', ' ']).nth(1).unwrap_or_default();
+                let is_pinned = commit.len() == 40 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+                assert!(is_pinned, "{}: `{action}` names no commit", file.display());
+            }
         }
         Ok(())
     }
