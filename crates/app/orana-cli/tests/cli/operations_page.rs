@@ -38,9 +38,9 @@ fn sources(directory: &Path, all: &mut String) {
 fn the_page_about_operations_quotes_messages_of_the_server() {
     let pages = [
         read("docs/operate/failures.md"),
-        read("docs/operate/troubleshoot-members.md"),
-        read("docs/operate/troubleshoot-storage.md"),
-        read("docs/operate/troubleshoot-connections.md"),
+        read("docs/troubleshooting/members.md"),
+        read("docs/troubleshooting/storage.md"),
+        read("docs/troubleshooting/connections.md"),
     ];
     let mut all = String::new();
     for name in [

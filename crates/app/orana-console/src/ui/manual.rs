@@ -52,11 +52,11 @@ fn path_of(language: Language, page: &str) -> String {
 fn page_of(kind: Kind) -> &'static str {
     match kind {
         Kind::Unreachable | Kind::ReadOnly | Kind::NoQuorum => "operate/failures.md",
-        Kind::TaskFailed | Kind::ClockSkew => "operate/troubleshoot-members.md",
+        Kind::TaskFailed | Kind::ClockSkew => "troubleshooting/members.md",
         Kind::StorageNearLimit | Kind::BackupFailed | Kind::StateOutvoted | Kind::StateDisputed => {
-            "operate/troubleshoot-storage.md"
+            "troubleshooting/storage.md"
         }
-        Kind::Expired | Kind::SelfPreservation | Kind::ClientReconnecting => "operate/troubleshoot-connections.md",
+        Kind::Expired | Kind::SelfPreservation | Kind::ClientReconnecting => "troubleshooting/connections.md",
         Kind::SlowDisk => "operate/alerts.md",
         Kind::CertificateExpiry => "operate/tls.md",
         Kind::GrpcPortBlocked => "troubleshooting/nacos-clients.md",
