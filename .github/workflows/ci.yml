@@ -35,6 +35,14 @@ jobs:
           key: ${{ matrix.name }}
       - run: ${{ matrix.command }}
 
+  # Only the SDK supports Windows. Its tests use Unix interfaces, so this job checks the library alone.
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - run: cargo clippy --locked --package orana --features full,axum,opentelemetry,reqwest,tonic -- -D warnings
+
   minimum-rust:
     runs-on: ubuntu-latest
     timeout-minutes: 30

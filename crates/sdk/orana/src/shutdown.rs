@@ -2,13 +2,16 @@
 
 use std::io;
 
+#[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
+#[cfg(windows)]
+use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 
 /// The exit code of a program that a signal has interrupted, as shells report it.
 const INTERRUPTED: i32 = 130;
 
 /// Completes when the program gets SIGTERM, as from Kubernetes or systemd, or SIGINT, as from Ctrl-C. A second
-/// signal ends the process at once.
+/// signal ends the process at once. On Windows, the signals are Ctrl-Break and Ctrl-C.
 ///
 /// The signals are caught from the call of this function on, not only while its result is awaited.
 ///
@@ -42,16 +45,32 @@ pub fn shutdown_signal() -> impl Future<Output = ()> + Send + 'static {
     }
 }
 
+#[cfg(unix)]
 struct StopSignals {
     terminate: Signal,
     interrupt: Signal,
 }
 
+#[cfg(windows)]
+struct StopSignals {
+    terminate: CtrlBreak,
+    interrupt: CtrlC,
+}
+
 impl StopSignals {
+    #[cfg(unix)]
     fn listen() -> io::Result<StopSignals> {
         Ok(StopSignals {
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
+        })
+    }
+
+    #[cfg(windows)]
+    fn listen() -> io::Result<StopSignals> {
+        Ok(StopSignals {
+            terminate: ctrl_break()?,
+            interrupt: ctrl_c()?,
         })
     }
 

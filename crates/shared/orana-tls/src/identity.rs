@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -108,6 +107,7 @@ impl TlsIdentity {
             loaded: ArcSwap::from_pointee(LoadedCertificates::read(&files)?),
             files,
         };
+        #[cfg(unix)]
         identity.warn_about_readable_key();
         Ok(identity)
     }
@@ -127,6 +127,7 @@ impl TlsIdentity {
                 Ok(loaded) => {
                     self.loaded.store(Arc::new(loaded));
                     tracing::info!(%directory, "new certificates are in use");
+                    #[cfg(unix)]
                     self.warn_about_readable_key();
                 }
                 Err(error) => {
@@ -153,7 +154,10 @@ impl TlsIdentity {
         self.loaded.load().expiry
     }
 
+    #[cfg(unix)]
     fn warn_about_readable_key(&self) {
+        use std::os::unix::fs::PermissionsExt;
+
         let key = &self.files.key;
         let mode = std::fs::metadata(key).map_or(0, |metadata| metadata.permissions().mode());
         if mode & 0o007 != 0 {

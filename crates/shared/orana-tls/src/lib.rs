@@ -18,6 +18,7 @@ mod expiry;
 mod handshake;
 mod handshake_failure;
 mod identity;
+#[cfg(unix)]
 mod local_process;
 mod member_error;
 mod stream;
@@ -29,6 +30,7 @@ pub use expiry::CertificateExpiry;
 pub use handshake::{HandshakeError, HandshakeStream, TlsPolicy};
 pub use handshake_failure::{FailureCause, HandshakeFailure};
 pub use identity::{ClientAuthentication, TlsIdentity, TlsStream};
+#[cfg(unix)]
 pub use local_process::is_trusted_process;
 pub use stream::{
     AcceptedStream, EncryptedReadHalf, EncryptedWriteHalf, StreamReadHalf, StreamWriteHalf, split_client_stream,

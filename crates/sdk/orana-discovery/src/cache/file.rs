@@ -5,15 +5,13 @@
 //! share a file. As in Dubbo, the file `….lock` serializes the writers.
 
 use std::collections::{HashMap, HashSet};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, BufReader, BufWriter, Write};
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use orana_core::{ServiceUrl, UrlPool};
 use parking_lot::{Mutex, MutexGuard};
-use rustix::fs::{FlockOperation, fcntl_lock};
 
 use super::properties::{self, PropertiesError, PropertiesReader};
 use crate::snapshot::SkippedEntries;
@@ -206,13 +204,12 @@ impl CacheFile {
                 .truncate(false)
                 .open(&path)
                 .map_err(failed)?;
-            match fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive) {
+            match try_lock(&file) {
                 Ok(()) => {}
-                Err(rustix::io::Errno::ACCESS | rustix::io::Errno::AGAIN) => break,
-                Err(error) => return Err(failed(error.into())),
+                Err(TryLockError::WouldBlock) => break,
+                Err(TryLockError::Error(error)) => return Err(failed(error)),
             }
-            let held = file.metadata().map_err(failed)?.ino();
-            if fs::metadata(&path).is_ok_and(|named| named.ino() == held) {
+            if has_path(&file, &path).map_err(failed)? {
                 return Ok(FileLock {
                     _file: file,
                     _saver: save_guard,
@@ -260,6 +257,38 @@ impl CacheFile {
             source,
         }
     }
+}
+
+/// Takes the kind of lock that Java's `FileChannel` takes. On Unix, `File::try_lock` takes another kind.
+#[cfg(unix)]
+fn try_lock(file: &File) -> Result<(), TryLockError> {
+    use rustix::fs::{FlockOperation, fcntl_lock};
+    use rustix::io::Errno;
+
+    fcntl_lock(file, FlockOperation::NonBlockingLockExclusive).map_err(|error| match error {
+        Errno::ACCESS | Errno::AGAIN => TryLockError::WouldBlock,
+        error => TryLockError::Error(error.into()),
+    })
+}
+
+#[cfg(not(unix))]
+fn try_lock(file: &File) -> Result<(), TryLockError> {
+    file.try_lock()
+}
+
+/// Whether `path` still names the open file.
+#[cfg(unix)]
+fn has_path(file: &File, path: &Path) -> io::Result<bool> {
+    use std::os::unix::fs::MetadataExt;
+
+    let held = file.metadata()?.ino();
+    Ok(fs::metadata(path).is_ok_and(|named| named.ino() == held))
+}
+
+/// Without inode numbers, any file at `path` counts.
+#[cfg(not(unix))]
+fn has_path(_file: &File, path: &Path) -> io::Result<bool> {
+    path.try_exists()
 }
 
 fn write_entry(out: &mut impl Write, key: &str, parts: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {

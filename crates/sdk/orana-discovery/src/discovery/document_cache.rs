@@ -44,8 +44,11 @@ impl DocumentCache {
 }
 
 fn write(directory: &Path, file: &Path, text: &str) -> io::Result<()> {
-    // Documents contain the tokens of services.
-    std::os::unix::fs::DirBuilderExt::mode(fs::DirBuilder::new().recursive(true), 0o700).create(directory)?;
+    let mut builder = fs::DirBuilder::new();
+    // Documents contain the tokens of services. On Windows, the directory inherits its parent's ACL.
+    #[cfg(unix)]
+    std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+    builder.recursive(true).create(directory)?;
     // A reader ignores an incomplete file, because it is no valid JSON.
     fs::write(file, text)?;
     let entries = fs::read_dir(directory)?.flatten();

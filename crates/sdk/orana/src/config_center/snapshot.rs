@@ -3,7 +3,6 @@
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use orana_core::ServiceUrl;
@@ -51,7 +50,11 @@ impl SnapshotFile {
     pub(super) fn write(&self, text: &str) {
         let replace = || -> io::Result<()> {
             let directory = self.path.parent().unwrap_or(Path::new("."));
-            DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+            let mut builder = DirBuilder::new();
+            // On Windows, the directory and the file inherit the parent's ACL.
+            #[cfg(unix)]
+            std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+            builder.recursive(true).create(directory)?;
             // It is created with the mode 0600.
             let mut file = tempfile::NamedTempFile::new_in(directory)?;
             file.write_all(text.as_bytes())?;

@@ -5,7 +5,6 @@
 
 use std::io;
 use std::net::Shutdown;
-use std::os::fd::AsFd;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BytesMut};
@@ -186,7 +185,11 @@ impl FrameWriter {
     pub(super) fn abort(&self) {
         self.close();
         let socket: &TcpStream = self.socket.as_ref();
-        if let Ok(socket) = socket.as_fd().try_clone_to_owned() {
+        #[cfg(unix)]
+        let handle = std::os::fd::AsFd::as_fd(socket);
+        #[cfg(windows)]
+        let handle = std::os::windows::io::AsSocket::as_socket(socket);
+        if let Ok(socket) = handle.try_clone_to_owned() {
             // Fails only if the socket is closed already.
             let _ = std::net::TcpStream::from(socket).shutdown(Shutdown::Both);
         }

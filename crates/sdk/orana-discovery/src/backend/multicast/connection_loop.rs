@@ -294,6 +294,10 @@ impl MulticastSession<'_> {
 
 /// Whether a datagram was rejected only because the send buffer is full.
 fn is_buffer_full(error: &io::Error) -> bool {
+    #[cfg(unix)]
     let full = rustix::io::Errno::NOBUFS.raw_os_error();
+    // `WSAENOBUFS`.
+    #[cfg(windows)]
+    let full = 10055;
     error.kind() == ErrorKind::WouldBlock || error.raw_os_error() == Some(full)
 }
